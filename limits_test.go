@@ -81,7 +81,7 @@ func jobLimits(t *testing.T) [][2]string {
 		{"CA certificates of a destination", fmt.Sprintf("%d KiB", destination("MaxCA")>>10)},
 		{"users and buckets that a destination allows", fmt.Sprintf("%d of each", destination("MaxAllowed"))},
 		{"jobs of a cluster", fmt.Sprint(constantIn(t, "internal/remote/job", "MaxJobs"))},
-		{"notification rules of a bucket", fmt.Sprint(constantIn(t, "internal/s3/notification", "MaxRules"))},
+		{"notification rules of a bucket", fmt.Sprint(constantIn(t, "internal/buckets/notification", "MaxRules"))},
 		{"failing keys that a job records", fmt.Sprintf("%d MiB, which is about 10000 keys", constantIn(t, "internal/jobs/runner", "maxRecordBytes")>>20)},
 		{"versions of one key in an import", fmt.Sprint(constantIn(t, "internal/jobs/importer", "maxVersions"))},
 		{"versions of one key that a mirror compares with an S3 store", fmt.Sprint(constantIn(t, "internal/jobs/mirror", "maxVersions"))},
@@ -90,8 +90,8 @@ func jobLimits(t *testing.T) [][2]string {
 
 // identityLimits returns the limits of users, named keys, roles and OpenID providers.
 func identityLimits(t *testing.T) [][2]string {
-	account := func(name string) int64 { return constantIn(t, "internal/s3/account", name) }
-	openid := func(name string) int64 { return constantIn(t, "internal/remote/openid", name) }
+	account := func(name string) int64 { return constantIn(t, "internal/identity/account", name) }
+	openid := func(name string) int64 { return constantIn(t, "internal/identity/openid", name) }
 	return [][2]string{
 		{"named keys of a user or a person", fmt.Sprint(account("MaxKeys"))},
 		{"name of a named key", fmt.Sprintf("%d bytes", account("MaxKeyName"))},

@@ -89,7 +89,7 @@ scripts_checked() {
 
 # These packages run under the race detector.
 concurrent=(./internal/storage/... ./internal/node/... ./internal/filesys/... ./client/... ./internal/transport/...
-  ./internal/s3/account ./internal/remote/openid
+  ./internal/identity/account ./internal/identity/openid
   ./internal/base/... ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/core/txn/...)
 
 # Only the nightly run adds these packages, because they would compile the whole server for the detector.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -49,8 +49,8 @@ func wantPapers(t *testing.T, s *client.Session, all []foci.Version, expired int
 	}
 }
 
-func keepFor(age time.Duration, confirmed bool) manage.HistoryChange {
-	return manage.HistoryChange{Age: &age, AcceptDeletion: confirmed}
+func keepFor(age time.Duration, confirmed bool) bucketlayout.HistoryChange {
+	return bucketlayout.HistoryChange{Age: &age, AcceptDeletion: confirmed}
 }
 
 func TestBucketHistoryShrinksAndGrows(t *testing.T) {
@@ -59,8 +59,8 @@ func TestBucketHistoryShrinksAndGrows(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newClusterWith(t, 3, func(_ int, nc *node.Config) { nc.HistoryAge = time.Hour })
 		s, ctx := c.dial(client.SessionOptions{}), t.Context()
-		set := func(h manage.HistoryChange) (*manage.HistoryPlan, error) {
-			return manage.SetBucketHistory(ctx, s.Client(), paper.Bucket, h)
+		set := func(h bucketlayout.HistoryChange) (*bucketlayout.HistoryPlan, error) {
+			return bucketlayout.SetBucketHistory(ctx, s.Client(), paper.Bucket, h)
 		}
 		all := []foci.Version{putPaper(t, s, 5<<20), putPaper(t, s, 1), putPaper(t, s, 2)}
 		wantKind(t, foci.PreconditionFailed, failed(set(keepFor(time.Minute, false))))
@@ -89,9 +89,9 @@ func TestFirstBucketHistoryRevivesNothing(t *testing.T) {
 		s, ctx := user.Session(client.SessionOptions{}), t.Context()
 		all := []foci.Version{putPaper(t, s, 1), putPaper(t, s, 2)}
 		time.Sleep(time.Second)
-		wantKind(t, foci.Denied, failed(manage.SetBucketHistory(ctx, user, paper.Bucket, keepFor(time.Hour, true))))
-		wantKind(t, foci.Invalid, failed(manage.SetBucketHistory(ctx, admin, paper.Bucket, keepFor(-1, true))))
-		checked(manage.SetBucketHistory(ctx, admin, paper.Bucket, keepFor(time.Hour, false)))(t)
+		wantKind(t, foci.Denied, failed(bucketlayout.SetBucketHistory(ctx, user, paper.Bucket, keepFor(time.Hour, true))))
+		wantKind(t, foci.Invalid, failed(bucketlayout.SetBucketHistory(ctx, admin, paper.Bucket, keepFor(-1, true))))
+		checked(bucketlayout.SetBucketHistory(ctx, admin, paper.Bucket, keepFor(time.Hour, false)))(t)
 		time.Sleep(time.Second)
 		c.stop(0)
 		c.start(0)
@@ -106,8 +106,8 @@ func expireHistory(t *testing.T, s *client.Session) {
 	t.Helper()
 	time.Sleep(time.Second) // The change must be later than the writes before it, and earlier than those after it.
 	defer time.Sleep(time.Second)
-	checked(manage.SetBucketHistory(t.Context(), s.Client(), paper.Bucket, keepFor(0, true)))(t)
-	checked(manage.SetBucketHistory(t.Context(), s.Client(), paper.Bucket, keepFor(time.Hour, false)))(t)
+	checked(bucketlayout.SetBucketHistory(t.Context(), s.Client(), paper.Bucket, keepFor(0, true)))(t)
+	checked(bucketlayout.SetBucketHistory(t.Context(), s.Client(), paper.Bucket, keepFor(time.Hour, false)))(t)
 }
 
 func TestBucketHistorySurvivesIndexRebuild(t *testing.T) {
@@ -132,7 +132,7 @@ func TestBucketHistorySurvivesIndexRebuild(t *testing.T) {
 func awaitFreed(t *testing.T, s *client.Session) {
 	t.Helper()
 	testwait.True(t, 3*time.Minute, "the expired chunks are freed", func() bool {
-		nodes, _ := inspect.Nodes(t.Context(), s.Client())
+		nodes, _ := peer.Nodes(t.Context(), s.Client())
 		for _, n := range nodes {
 			if n.Node != nil && n.Node.Freed > 0 {
 				return true
@@ -196,10 +196,10 @@ func TestBucketHistoryDuringChangeOfGroups(t *testing.T) {
 		admin := s.Client()
 		checked(0, admin.CreateBucket(ctx, paper.Bucket, client.BucketOptions{Groups: []foci.Group{1}}))(t)
 		all := []foci.Version{putPaper(t, s, 1), putPaper(t, s, 9<<20)}
-		plan := checked(manage.ChangeGroups(ctx, admin, paper.Bucket, []foci.Group{2}, manage.GroupOptions{AcceptLowerRedundancy: true}))(t)
+		plan := checked(bucketlayout.ChangeGroups(ctx, admin, paper.Bucket, []foci.Group{2}, bucketlayout.GroupOptions{AcceptLowerRedundancy: true}))(t)
 		expireHistory(t, s)
 		all = append(all, putPaper(t, s, 3))
-		if manage.BucketGroupChange(ctx, admin, paper.Bucket) == nil {
+		if bucketlayout.BucketGroupChange(ctx, admin, paper.Bucket) == nil {
 			t.Fatal("the change of groups has already ended")
 		}
 		wantPapers(t, s, all, 1)
@@ -209,7 +209,7 @@ func TestBucketHistoryDuringChangeOfGroups(t *testing.T) {
 			c.stop(i)
 			c.start(i)
 		}
-		checked(0, manage.WaitForGroups(ctx, admin, plan, nil))(t)
+		checked(0, bucketlayout.WaitForGroups(ctx, admin, plan, nil))(t)
 		wantPapers(t, s, all, 1)
 	})
 }

@@ -14,10 +14,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -288,11 +288,11 @@ func TestUploadBeforeItsBucket(t *testing.T) {
 			t.Errorf("completed: %v, want %v", err, foci.Gone)
 		}
 		soon(t, "the chunks are freed", func() bool {
-			all, err := manage.Compactions(t.Context(), conn, true)
+			all, err := topology.Compactions(t.Context(), conn, true)
 			if err != nil {
 				t.Fatal(err)
 			}
-			return !slices.ContainsFunc(all, func(n inspect.ProcessStatus[[]report.CompactionReport]) bool {
+			return !slices.ContainsFunc(all, func(n peer.ProcessStatus[[]report.CompactionReport]) bool {
 				return n.Is == nil || (*n.Is)[0].Log > size/10
 			})
 		})

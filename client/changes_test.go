@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -151,7 +151,7 @@ func TestChangesIgnoreMovedRecords(t *testing.T) {
 		checked(s.Put(t.Context(), missed, strings.NewReader("x"), 1, client.PutOptions{}))(t)
 		c.start(1)
 		soon(t, "the refill begins", func() bool {
-			return failed(manage.ChangeLayout(t.Context(), s.Client(), &manage.LayoutChange{Refill: c.Layout.Backends[1].ID})) == nil
+			return failed(topology.ChangeLayout(t.Context(), s.Client(), &topology.LayoutChange{Refill: c.Layout.Backends[1].ID})) == nil
 		})
 		soon(t, "the disk is refilled", func() bool {
 			l := c.Nodes[1].Layout()
@@ -178,7 +178,7 @@ func TestChangesAfterCompaction(t *testing.T) {
 		put(t, s, "litter", random(8<<10, 1)) // The next litter turns this record into garbage.
 		first, litter := slices.Max(c.segments(0)), rarely(func() {
 			put(t, s, "litter", random(70<<10, 1))
-			checked(manage.Compactions(t.Context(), s.Client(), true))(t)
+			checked(topology.Compactions(t.Context(), s.Client(), true))(t)
 		})
 		soon(t, "the segment with the unread change is compacted", func() bool {
 			litter()

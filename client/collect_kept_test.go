@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/claims"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -30,13 +30,13 @@ func TestContentInUseDoesNotBlockCollection(t *testing.T) {
 		part := checked(u.CopyPart(ctx, 1, source, 0, -1))(t)
 		c.remove("key")
 		// The upload has a claim of its own. A periodic round may release the removed manifest record before the request does.
-		if r := c.collectAll(manage.CollectOptions{}); r.Released > 1 || r.Retained != 0 {
+		if r := c.collectAll(topology.CollectOptions{}); r.Released > 1 || r.Retained != 0 {
 			t.Fatalf("with an unfinished upload: %+v", r)
 		}
 		checked(u.Complete(ctx, []client.Part{part}, client.PutOptions{}))(t)
 		c.has("key", content)
 		c.remove("key")
-		c.collectAll(manage.CollectOptions{})
+		c.collectAll(topology.CollectOptions{})
 		c.awaitLogs(0, true)
 	})
 }

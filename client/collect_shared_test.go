@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/claims"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -48,10 +48,10 @@ func TestSharedChunksOutliveEitherObject(t *testing.T) {
 			put(t, c.s, "source", content)
 			c.shares("copy", "source")
 			c.remove(keys[0])
-			c.collectAll(manage.CollectOptions{AbortUploads: true})
+			c.collectAll(topology.CollectOptions{AbortUploads: true})
 			c.has(keys[1], content)
 			c.remove(keys[1])
-			c.collectAll(manage.CollectOptions{})
+			c.collectAll(topology.CollectOptions{})
 			c.awaitLogs(0, true)
 		}
 	})
@@ -66,7 +66,7 @@ func TestCopyOfFreedContentFails(t *testing.T) {
 		put(t, c.s, "source", random(twoChunks, 1))
 		source := open(t, c.s, "source", client.OpenOptions{})
 		c.remove("source")
-		c.collectAll(manage.CollectOptions{})
+		c.collectAll(topology.CollectOptions{})
 		c.awaitLogs(0, true)
 		if _, err := source.CopyTo(t.Context(), name("copy"), client.PutOptions{}); !errors.Is(err, foci.NotFound) {
 			t.Errorf("copying freed content: %v", err)
@@ -94,9 +94,9 @@ func TestCopyRacesWithDeletion(t *testing.T) {
 			for i := range errs {
 				copying.Go(func() { _, errs[i] = source.CopyTo(t.Context(), name(fmt.Sprint("copy", i)), client.PutOptions{}) })
 			}
-			c.collect(manage.CollectOptions{DeletedOnly: true})
+			c.collect(topology.CollectOptions{DeletedOnly: true})
 			copying.Wait()
-			c.collect(manage.CollectOptions{AbortUploads: true})
+			c.collect(topology.CollectOptions{AbortUploads: true})
 			for i, err := range errs {
 				if foci.KindOf(err) == foci.OutcomeUnknown { // A stalled request was resent, and then refused.
 					err = failed(c.s.Stat(t.Context(), name(fmt.Sprint("copy", i))))
@@ -109,7 +109,7 @@ func TestCopyRacesWithDeletion(t *testing.T) {
 				c.remove(fmt.Sprint("copy", i))
 			}
 		}
-		c.collectAll(manage.CollectOptions{})
+		c.collectAll(topology.CollectOptions{})
 		c.awaitLogs(0, true)
 	})
 }
@@ -131,7 +131,7 @@ func TestCopyOutlivesTheUploadAge(t *testing.T) {
 		c.awaitLogs(2*twoChunks, true) // the sweep has reached the newest upload
 		c.shares("late copy", "late")
 		c.remove("late")
-		c.collectAll(manage.CollectOptions{})
+		c.collectAll(topology.CollectOptions{})
 		c.has("early copy", early)
 		c.has("late copy", late)
 	})
@@ -170,7 +170,7 @@ func TestErasedVersionIsFreed(t *testing.T) {
 		for i := range 2 {
 			ids = append(ids, put(t, c.s, "key", random(twoChunks, uint64(2+i))).VersionID)
 		}
-		if r := c.collectAll(manage.CollectOptions{AbortUploads: true}); r.Released > 0 || r.Abandoned > 0 {
+		if r := c.collectAll(topology.CollectOptions{AbortUploads: true}); r.Released > 0 || r.Abandoned > 0 {
 			t.Fatalf("versions were freed: %+v", r)
 		}
 		for _, id := range ids[1:] {
@@ -178,7 +178,7 @@ func TestErasedVersionIsFreed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		c.collectAll(manage.CollectOptions{})
+		c.collectAll(topology.CollectOptions{})
 		c.awaitLogs(twoChunks, true)
 		c.has("key", content)
 		if _, err := c.s.DeleteVersion(t.Context(), name("key"), ids[0]); err != nil {
@@ -209,7 +209,7 @@ func TestCopiesBeyondTheLimitAreStreamed(t *testing.T) {
 			}
 		}
 		c.remove("source")
-		c.collectAll(manage.CollectOptions{AbortUploads: true})
+		c.collectAll(topology.CollectOptions{AbortUploads: true})
 		c.has("1", content)
 		c.has(fmt.Sprint(claims.MaxClaims), content)
 	})
@@ -249,7 +249,7 @@ func TestReferenceRecordsCannotBeDeleted(t *testing.T) {
 			t.Errorf("removing the record: %v, want %v", err, foci.Denied)
 		}
 		c.remove("source")
-		c.collectAll(manage.CollectOptions{})
+		c.collectAll(topology.CollectOptions{})
 		c.awaitLogs(twoChunks, true)
 		c.has("copy", content)
 	})

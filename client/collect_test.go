@@ -9,8 +9,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -61,9 +61,9 @@ func pausedClock() (now func() int64, resume func()) {
 }
 
 // collect runs a collection, and returns the sum of the nodes' reports.
-func (c *collected) collect(o manage.CollectOptions) (sum report.CollectionReport) {
+func (c *collected) collect(o topology.CollectOptions) (sum report.CollectionReport) {
 	c.t.Helper()
-	all, err := manage.Collect(c.t.Context(), c.conn, o)
+	all, err := topology.Collect(c.t.Context(), c.conn, o)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func (c *collected) collect(o manage.CollectOptions) (sum report.CollectionRepor
 }
 
 // collectAll runs a collection that must not be blocked, after the history has expired.
-func (c *collected) collectAll(o manage.CollectOptions) report.CollectionReport {
+func (c *collected) collectAll(o topology.CollectOptions) report.CollectionReport {
 	c.t.Helper()
 	o.AwaitExpiry = true
 	r := c.collect(o)
@@ -91,7 +91,7 @@ func (c *collected) collectAll(o manage.CollectOptions) report.CollectionReport 
 func (c *collected) awaitLogs(size uint64, compact bool) {
 	c.t.Helper()
 	testwait.True(c.t, patience, "the space returns", func() bool {
-		all, err := manage.Compactions(c.t.Context(), c.conn, compact)
+		all, err := topology.Compactions(c.t.Context(), c.conn, compact)
 		for _, n := range all {
 			if n.Is == nil || (*n.Is)[0].Log > size+1<<20 {
 				return false
@@ -142,7 +142,7 @@ func TestNothingIsFreedWhileAGroupIsDown(t *testing.T) {
 		c := newCollected(t, func(cfg *node.Config) { cfg.SegmentBytes, cfg.CompactGarbage = 256<<10, 5 })
 		put(t, c.s, "first", random(twoChunks, 1))
 		c.remove("first")
-		c.collectAll(manage.CollectOptions{})
+		c.collectAll(topology.CollectOptions{})
 		put(t, c.s, "large", random(twoChunks, 2))
 		c.stop(2)
 		c.s = c.conn.Session(client.SessionOptions{Timeout: patience})
@@ -151,11 +151,11 @@ func TestNothingIsFreedWhileAGroupIsDown(t *testing.T) {
 			put(t, c.s, "filler", random(100<<10, uint64(i)))
 		}
 		time.Sleep(time.Second) // The history expires.
-		if r := c.collect(manage.CollectOptions{}); r.Blocked == 0 || r.Released > 0 {
+		if r := c.collect(topology.CollectOptions{}); r.Blocked == 0 || r.Released > 0 {
 			t.Fatalf("with a group down: %+v", r)
 		}
 		for start, running := true, true; running; start = false {
-			all, err := manage.Compactions(t.Context(), c.conn, start)
+			all, err := topology.Compactions(t.Context(), c.conn, start)
 			if err != nil || all[0].Is == nil || all[1].Is == nil || (*all[0].Is)[0].Live < twoChunks {
 				t.Fatalf("with a group down: %+v, %v", all, err)
 			}
@@ -180,7 +180,7 @@ func TestCollectHonorsTheRetention(t *testing.T) {
 		content := random(twoChunks, 1)
 		put(t, c.s, "large", content)
 		later := put(t, c.s, "large", []byte("small")).Version
-		if r := c.collectAll(manage.CollectOptions{AbortUploads: true}); r.Retained != 1 || r.Released > 0 || r.Abandoned > 0 {
+		if r := c.collectAll(topology.CollectOptions{AbortUploads: true}); r.Retained != 1 || r.Released > 0 || r.Abandoned > 0 {
 			t.Errorf("within the history limit: %+v", r)
 		}
 		if _, err := c.s.Void(t.Context(), name("large"), later); err != nil {
@@ -197,7 +197,7 @@ func TestCollectAwaitsAShortRetention(t *testing.T) {
 		c := newCollected(t, func(cfg *node.Config) { cfg.HistoryAge = 2 * time.Second })
 		put(t, c.s, "large", random(twoChunks, 1))
 		c.remove("large")
-		if r := c.collectAll(manage.CollectOptions{}); r.Retained > 0 {
+		if r := c.collectAll(topology.CollectOptions{}); r.Retained > 0 {
 			t.Errorf("after waiting: %+v", r)
 		}
 		c.awaitLogs(0, true)
@@ -215,12 +215,12 @@ func TestAbortedUploadCannotBeCompleted(t *testing.T) {
 		put(t, c.s, "kept", kept)
 		u := beginUpload(t, c.s, "abandoned")
 		part := putPart(t, u, 1, random(twoChunks, 2))
-		for _, o := range []manage.CollectOptions{{}, {AbortUploads: true, AbortOlderThan: time.Hour}} {
+		for _, o := range []topology.CollectOptions{{}, {AbortUploads: true, AbortOlderThan: time.Hour}} {
 			if r := c.collectAll(o); r.Abandoned > 0 {
 				t.Fatalf("%+v freed a young upload: %+v", o, r)
 			}
 		}
-		if r := c.collectAll(manage.CollectOptions{AbortUploads: true}); r.Abandoned != twoChunks {
+		if r := c.collectAll(topology.CollectOptions{AbortUploads: true}); r.Abandoned != twoChunks {
 			t.Errorf("freed %d bytes of unfinished uploads, want %d", r.Abandoned, twoChunks)
 		}
 		if _, err := u.Complete(t.Context(), []client.Part{part}, client.PutOptions{}); !errors.Is(err, foci.Gone) {

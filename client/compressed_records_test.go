@@ -15,8 +15,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/compress"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -229,7 +230,7 @@ func TestCompressedRecordsSurviveLostDisks(t *testing.T) {
 		for i := range 2 {
 			c.refill(t, i)
 			testwait.Until(t, patience, "every group has its copies and shards", func() error {
-				r, err := manage.RedundancyOf(t.Context(), c.s, name("").Bucket)
+				r, err := bucketlayout.RedundancyOf(t.Context(), c.s, name("").Bucket)
 				if err == nil && (r.Scanning || r.MissingShards > 0 || r.UnavailableBackends > 0) {
 					return fmt.Errorf("the redundancy is %+v", r)
 				}
@@ -256,7 +257,7 @@ func (c *compressing) wantCleanScrub(t *testing.T) {
 	var reports []report.ScrubReport
 	await := func(what string, holds func(report.ScrubReport) bool) {
 		testwait.Until(t, patience, what, func() error {
-			nodes, err := manage.Scrubs(t.Context(), conn, false)
+			nodes, err := topology.Scrubs(t.Context(), conn, false)
 			reports = nil
 			for _, n := range nodes {
 				if n.Is != nil && len(*n.Is) == 1 && holds((*n.Is)[0]) {
@@ -270,7 +271,7 @@ func (c *compressing) wantCleanScrub(t *testing.T) {
 		})
 	}
 	await("every backend can be scrubbed", func(r report.ScrubReport) bool { return r.Error == "" })
-	checked(manage.Scrubs(t.Context(), conn, true))(t)
+	checked(topology.Scrubs(t.Context(), conn, true))(t)
 	await("every scrub has ended", func(r report.ScrubReport) bool { return !r.Asked && !r.Ended.IsZero() })
 	for _, r := range reports {
 		if r.Records == 0 || r.Found > 0 || len(r.Bad) > 0 || r.IndexWrong != "" {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcontent"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -39,7 +39,7 @@ func putInTwoParts(t *testing.T, s *client.Session, n foci.Name, content []byte)
 func (c *compressing) awaitShards(t *testing.T, bucket string) {
 	t.Helper()
 	testwait.Until(t, patience, "no record waits for erasure coding", func() error {
-		r, err := manage.RedundancyOf(t.Context(), c.s, bucket)
+		r, err := bucketlayout.RedundancyOf(t.Context(), c.s, bucket)
 		if err == nil && (r.Scanning || r.WaitingBytes > 0) {
 			return fmt.Errorf("the redundancy is %+v", r)
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -195,7 +195,7 @@ func TestRefusedChunksAreFreed(t *testing.T) {
 			}
 		}
 		soon(t, "only what is named takes space", func() bool {
-			all, err := manage.Compactions(t.Context(), conn, true)
+			all, err := topology.Compactions(t.Context(), conn, true)
 			if err != nil {
 				t.Fatal(err)
 			}

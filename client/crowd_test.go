@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -60,7 +60,7 @@ func TestCrowdReturns(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		all, err := inspect.Nodes(t.Context(), clients[0])
+		all, err := peer.Nodes(t.Context(), clients[0])
 		if err != nil || keys != crowd*each || len(all) != 1 || all[0].Node == nil {
 			t.Errorf("%d keys, want %d: %v", keys, crowd*each, err)
 		}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
@@ -143,7 +142,7 @@ func TestDatacentersFarApart(t *testing.T) {
 			}
 			return nil
 		})
-		all, err := inspect.Txns(t.Context(), conn)
+		all, err := peer.Txns(t.Context(), conn)
 		if err != nil {
 			t.Fatal(err)
 		}

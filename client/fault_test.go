@@ -19,7 +19,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -99,7 +99,7 @@ func isLogOrProbe(path string) bool {
 func awaitReadOnly(t *testing.T, conn *client.Client, i int) {
 	t.Helper()
 	testwait.Until(t, patience, "the broken disk is reported", func() error {
-		nodes, err := inspect.Nodes(t.Context(), conn)
+		nodes, err := peer.Nodes(t.Context(), conn)
 		if err == nil && (!nodes[i].Up || nodes[i].Node.Backends[0].ReadOnly == "") {
 			err = fmt.Errorf("the node's status is %+v", nodes[i])
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -33,7 +33,7 @@ func (c *cluster) remotesIn(table foci.Table) (out []string) {
 // forwardedBy is how many requests each node has passed on.
 func forwardedBy(t testing.TB, c *client.Client) (out []int64) {
 	t.Helper()
-	all, err := inspect.Mesh(t.Context(), c)
+	all, err := peer.Mesh(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestForwarded(t *testing.T) {
 		if by := forwardedBy(t, cl); by[0] == 0 || by[1] != 0 || by[2] != 0 {
 			t.Errorf("forwarded: %v", by)
 		}
-		nodes, err := inspect.Nodes(ctx, cl)
+		nodes, err := peer.Nodes(ctx, cl)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -105,7 +105,7 @@ func TestForwarded(t *testing.T) {
 
 // linksUp is how many nodes a client has channels to.
 func linksUp(c *client.Client) (n int) {
-	all, _ := inspect.Mesh(context.Background(), c)
+	all, _ := peer.Mesh(context.Background(), c)
 	for _, l := range all[0].Is.Links {
 		if l.Up {
 			n++
@@ -172,7 +172,7 @@ func TestNoBridge(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "table 1") || !strings.Contains(err.Error(), "table 0") {
 			t.Errorf("%v", err)
 		}
-		nodes, _ := inspect.Nodes(t.Context(), cl)
+		nodes, _ := peer.Nodes(t.Context(), cl)
 		for _, n := range nodes[1:] {
 			if n.Up || !strings.Contains(n.Error, "table") {
 				t.Errorf("node %s: up %v, %s", n.Name, n.Up, n.Error)

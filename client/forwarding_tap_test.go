@@ -11,7 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -78,7 +78,7 @@ func (c *twoNetworks) connect(t *testing.T, cfg client.Config) *client.Client {
 		cfg.Stall = time.Minute // A slow machine must not cause resends.
 	}
 	conn := (&cluster{c.Cluster, t}).dialWith(cfg)
-	checked(inspect.Nodes(t.Context(), conn))(t)
+	checked(peer.Nodes(t.Context(), conn))(t)
 	soon(t, "the client is linked", func() bool { return linksUp(conn) == len(c.Nodes) })
 	c.awaitSameLayout(t)
 	return conn

@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/errno"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
@@ -105,7 +104,7 @@ func TestForwardingSendsContentOnce(t *testing.T) {
 func tracesForwarding(t *testing.T, c *twoNetworks, content []byte) {
 	conn, id := c.connect(t, forwardAlways), foci.TraceID(35).Note()
 	checked(conn.Session(ackAll).Put(client.WithTrace(t.Context(), id), name("traced"), bytes.NewReader(content), int64(len(content)), client.PutOptions{}))(t)
-	steps := fmt.Sprint(checked(inspect.Trace(t.Context(), conn, id))(t))
+	steps := fmt.Sprint(checked(peer.Trace(t.Context(), conn, id))(t))
 	if fallsBackByChance() && peer.Of(conn).Txns().Counters.Resent > 0 {
 		return
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -162,7 +162,7 @@ func pending(t *testing.T, s *client.Session) int {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // this process alone answers
-	all, _ := inspect.Txns(ctx, s.Client())
+	all, _ := peer.Txns(ctx, s.Client())
 	return len(all[0].Is.Pending)
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
@@ -26,11 +26,11 @@ func TestOldOwnerNeverReturns(t *testing.T) {
 		l := c.Layout
 		gone := l.Backends[1].ID
 		c.stop(1)
-		if _, err := manage.ChangeLayout(t.Context(), conn, &manage.LayoutChange{GiveUp: gone}); foci.KindOf(err) != foci.Invalid {
+		if _, err := topology.ChangeLayout(t.Context(), conn, &topology.LayoutChange{GiveUp: gone}); foci.KindOf(err) != foci.Invalid {
 			t.Errorf("nothing moves from it: %v", err)
 		}
-		for _, ch := range []*manage.LayoutChange{{Remove: []foci.BackendID{gone}}, {GiveUp: gone}} {
-			if _, err := manage.ChangeLayout(t.Context(), conn, ch); err != nil {
+		for _, ch := range []*topology.LayoutChange{{Remove: []foci.BackendID{gone}}, {GiveUp: gone}} {
+			if _, err := topology.ChangeLayout(t.Context(), conn, ch); err != nil {
 				t.Fatal(err)
 			}
 		}

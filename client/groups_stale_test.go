@@ -9,8 +9,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -53,8 +53,8 @@ func TestClientMissesChangeOfGroups(t *testing.T) {
 		}
 		soon(t, "the client is suspended", gate.blocked.Load)
 
-		plan := must(manage.ChangeGroups(ctx, admin, bucket, []foci.Group{2}, manage.GroupOptions{AcceptLowerRedundancy: true}))
-		if err := manage.WaitForGroups(ctx, admin, plan, nil); err != nil {
+		plan := must(bucketlayout.ChangeGroups(ctx, admin, bucket, []foci.Group{2}, bucketlayout.GroupOptions{AcceptLowerRedundancy: true}))
+		if err := bucketlayout.WaitForGroups(ctx, admin, plan, nil); err != nil {
 			t.Fatal(err)
 		}
 		put(t, admin.Session(client.SessionOptions{Timeout: patience}), "key", []byte("new"))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
@@ -25,13 +25,13 @@ func TestGuestReports(t *testing.T) {
 		observer := checked(client.Dial(ctx, client.Config{Network: bubble.Net(t), Remotes: c.Addrs}))(t)
 		defer observer.Close()
 		soon(t, "the member's three links", func() bool {
-			all := checked(inspect.GuestMesh(ctx, observer))(t)
+			all := checked(peer.GuestMesh(ctx, observer))(t)
 			return len(all) == 1 && all[0].Is != nil && len(all[0].Is.Links) == 3
 		})
-		if all := checked(inspect.GuestTxns(ctx, observer))(t); len(all) != 1 || all[0].Is == nil || all[0].Is.Counters.Submitted == 0 {
+		if all := checked(peer.GuestTxns(ctx, observer))(t); len(all) != 1 || all[0].Is == nil || all[0].Is.Counters.Submitted == 0 {
 			t.Errorf("the member's transactions are %+v", all)
 		}
-		steps := checked(inspect.GuestTrace(ctx, observer, id))(t)
+		steps := checked(peer.GuestTrace(ctx, observer, id))(t)
 		if !slices.ContainsFunc(steps, func(s report.TraceStep) bool { return strings.HasPrefix(s.What, "attempt 1") }) {
 			t.Errorf("the member's steps are %+v, want its attempts", steps)
 		}

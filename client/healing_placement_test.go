@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -35,7 +35,7 @@ func TestHealingPlacesData(t *testing.T) {
 			}
 		}
 		// await waits for the placement, and then reads all replicas.
-		await := func(nodes int) *manage.HealingStatus {
+		await := func(nodes int) *topology.HealingStatus {
 			t.Helper()
 			h := awaitThreeReplicasOn(t, cl, nodes)
 			for i := range objects {
@@ -50,7 +50,7 @@ func TestHealingPlacesData(t *testing.T) {
 			return h
 		}
 		for _, n := range c.Layout.Nodes[1:] {
-			if _, err := manage.ChangeLayout(ctx, cl, &manage.LayoutChange{AddBackends: []manage.NewBackend{{Node: n.ID, Limit: limit}}}); err != nil {
+			if _, err := topology.ChangeLayout(ctx, cl, &topology.LayoutChange{AddBackends: []topology.NewBackend{{Node: n.ID, Limit: limit}}}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -59,10 +59,10 @@ func TestHealingPlacesData(t *testing.T) {
 		}
 
 		c.stop(3)
-		if _, err := manage.SetHealing(ctx, cl, manage.HealingChange{DiskDelay: new(time.Second), NodeDelay: new(time.Second)}); err != nil {
+		if _, err := topology.SetHealing(ctx, cl, topology.HealingChange{DiskDelay: new(time.Second), NodeDelay: new(time.Second)}); err != nil {
 			t.Fatal(err)
 		}
-		if h := await(3); len(h.Backends) != 1 || h.Backends[0].State != manage.BackendVacant {
+		if h := await(3); len(h.Backends) != 1 || h.Backends[0].State != topology.BackendVacant {
 			t.Errorf("healing reports the disks %+v, want one vacant disk", h.Backends)
 		}
 		c.start(3)
@@ -71,19 +71,19 @@ func TestHealingPlacesData(t *testing.T) {
 }
 
 // awaitThreeReplicasOn waits until the placement is final, with data on the given number of nodes.
-func awaitThreeReplicasOn(t *testing.T, cl *client.Client, nodes int) (h *manage.HealingStatus) {
+func awaitThreeReplicasOn(t *testing.T, cl *client.Client, nodes int) (h *topology.HealingStatus) {
 	t.Helper()
 	ctx := t.Context()
 	testwait.Until(t, time.Minute, "the final placement", func() error {
-		l, err := manage.Layout(ctx, cl)
+		l, err := topology.Layout(ctx, cl)
 		if err != nil {
 			return err
 		}
-		if h, err = manage.Healing(ctx, cl); err != nil {
+		if h, err = topology.Healing(ctx, cl); err != nil {
 			return err
 		}
 		storing := make(map[foci.NodeID]bool)
-		for _, b := range slices.DeleteFunc(l.AllBackends(), func(b manage.LayoutBackend) bool { return b.Share == 0 }) {
+		for _, b := range slices.DeleteFunc(l.AllBackends(), func(b topology.LayoutBackend) bool { return b.Share == 0 }) {
 			storing[b.Node] = true
 		}
 		if p := h.Placement; p == nil || !p.Final || p.Epoch != l.Epoch || len(storing) != nodes || len(l.DefaultGroups) != 3 {

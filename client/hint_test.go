@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -16,7 +16,7 @@ import (
 // hintsOf sums up what the nodes that answer keep.
 func hintsOf(t *testing.T, conn *client.Client) (hints int, objects []uint64) {
 	t.Helper()
-	nodes, err := inspect.Nodes(t.Context(), conn)
+	nodes, err := peer.Nodes(t.Context(), conn)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,9 +11,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/keyring"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -63,7 +64,7 @@ func TestFirstUseNeedsTheSameKeyOnEveryNode(t *testing.T) {
 		refused("partial", foci.Invalid, "these nodes lack it: n3")
 		refused("differs", foci.Invalid, "different keys of this name: n1 has")
 		refused("Not/Valid", foci.Invalid, "lowercase letters")
-		if names, err := manage.EncryptionKeys(t.Context(), s.Client()); err != nil || !slices.Contains(names, testcluster.NamedKey) {
+		if names, err := bucketlayout.EncryptionKeys(t.Context(), s.Client()); err != nil || !slices.Contains(names, testcluster.NamedKey) {
 			t.Errorf("names %v, %v", names, err)
 		}
 		c.stop(2)
@@ -92,8 +93,8 @@ func TestNodeWithoutTheKeyIsNotAdded(t *testing.T) {
 			}
 			defer n.Close()
 			soon(t, "the nodes are linked", func() bool { return c.Nodes[0].Peer().Paths().IsUp(n.ID()) })
-			add := &manage.LayoutChange{AddNodes: []manage.NewNode{{ID: n.ID(), Name: "new", Addrs: []string{bind.Addr.String()}}}}
-			_, err = manage.ChangeLayout(t.Context(), c.dial(client.SessionOptions{}).Client(), add)
+			add := &topology.LayoutChange{AddNodes: []topology.NewNode{{ID: n.ID(), Name: "new", Addrs: []string{bind.Addr.String()}}}}
+			_, err = topology.ChangeLayout(t.Context(), c.dial(client.SessionOptions{}).Client(), add)
 			if has := keys == testcluster.MasterKeys; has != (err == nil) || !has && !strings.Contains(err.Error(), `lacks master key "default"`) {
 				t.Errorf("the node has the key: %t; got %v", has, err)
 			}
@@ -116,7 +117,7 @@ func TestKeeperRecoveryKeepsDataKeys(t *testing.T) {
 			cfg.Layout.Record(time.Unix(1, 0), "change "+testcluster.Name(i))
 		})
 		soon(t, "the nodes have noticed the two layouts", func() bool { return c.Nodes[0].Status().NotVoting != "" && c.Nodes[1].Status().NotVoting != "" })
-		if _, err := manage.RecoverLayout(t.Context(), c.dial(client.SessionOptions{}).Client(), c.Layout.Nodes[1].ID, false, "test"); err != nil {
+		if _, err := topology.RecoverLayout(t.Context(), c.dial(client.SessionOptions{}).Client(), c.Layout.Nodes[1].ID, false, "test"); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := c.Nodes[1].Keys().ByID(key.ID); errors.Is(err, keyring.ErrMissing) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -28,7 +28,7 @@ func TestTwoOperators(t *testing.T) {
 		for i, o := range operators {
 			both.Go(func() {
 				for g := range 3 {
-					_, err := manage.ChangeLayout(t.Context(), o, &manage.LayoutChange{AddBackends: []manage.NewBackend{{Node: c.Layout.Nodes[i].ID, Group: foci.Group(g + 1)}}})
+					_, err := topology.ChangeLayout(t.Context(), o, &topology.LayoutChange{AddBackends: []topology.NewBackend{{Node: c.Layout.Nodes[i].ID, Group: foci.Group(g + 1)}}})
 					switch {
 					case err == nil:
 						added[i]++
@@ -40,7 +40,7 @@ func TestTwoOperators(t *testing.T) {
 		}
 		both.Wait()
 		c.settled()
-		l, err := manage.Layout(t.Context(), operators[0])
+		l, err := topology.Layout(t.Context(), operators[0])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +61,7 @@ func TestRefill(t *testing.T) {
 		s := conn.Session(client.SessionOptions{Timeout: patience})
 		all := fill(t, s, 100)
 		lost := c.Layout.Backends[0].ID
-		if _, err := manage.ChangeLayout(t.Context(), conn, &manage.LayoutChange{Refill: lost}); !errors.Is(err, foci.Invalid) {
+		if _, err := topology.ChangeLayout(t.Context(), conn, &topology.LayoutChange{Refill: lost}); !errors.Is(err, foci.Invalid) {
 			t.Fatalf("a backend that is not lost: %v", err)
 		}
 		dir := c.Nodes[0].Status().Backends[0].Dir
@@ -75,7 +75,7 @@ func TestRefill(t *testing.T) {
 			t.Fatalf("not ready: %q", why)
 		}
 		soon(t, "the new directory has its place", func() bool { // the keepers may be electing a leader
-			_, err := manage.ChangeLayout(t.Context(), conn, &manage.LayoutChange{Refill: lost})
+			_, err := topology.ChangeLayout(t.Context(), conn, &topology.LayoutChange{Refill: lost})
 			return err == nil || !c.Nodes[1].Layout().Backend(lost).Birth.IsZero()
 		})
 		c.settled()

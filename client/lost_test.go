@@ -12,7 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -181,7 +181,7 @@ func empty(t *testing.T, dir string) {
 // notReady is why the backend of a node answers nothing; "" if it does, or is not heard.
 func notReady(t *testing.T, conn *client.Client, i int) string {
 	t.Helper()
-	nodes, err := inspect.Nodes(t.Context(), conn)
+	nodes, err := peer.Nodes(t.Context(), conn)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -264,7 +264,7 @@ func TestRemovedStaysRemoved(t *testing.T) {
 		}
 		c.start(2)
 		compact := func() {
-			if _, err := manage.Compactions(t.Context(), conn, true); err != nil {
+			if _, err := topology.Compactions(t.Context(), conn, true); err != nil {
 				t.Fatal(err)
 			}
 		}

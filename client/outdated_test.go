@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/diskgen"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -53,13 +53,13 @@ func (c *replacing) swap(disk string) (former string) {
 func (c *replacing) birth() foci.Birth { return c.Nodes[0].Layout().Backend(c.id).Birth }
 
 // refill starts a refill, and returns the new disk generation.
-func (c *replacing) refill(change manage.LayoutChange) foci.Birth {
+func (c *replacing) refill(change topology.LayoutChange) foci.Birth {
 	c.t.Helper()
 	before := c.birth()
 	change.Refill = c.id
 	soon(c.t, "the refill has begun", func() bool { // The client may be reconnecting, or the keepers may be electing a leader.
 		if c.birth() == before {
-			if _, err := manage.ChangeLayout(c.t.Context(), c.conn, &change); err != nil {
+			if _, err := topology.ChangeLayout(c.t.Context(), c.conn, &change); err != nil {
 				c.t.Log(err)
 			}
 		}
@@ -73,7 +73,7 @@ func (c *replacing) bringBackMachine() foci.Birth {
 	c.t.Helper()
 	machine := c.copyOf(2)
 	c.swap("")
-	birth := c.refill(manage.LayoutChange{})
+	birth := c.refill(topology.LayoutChange{})
 	c.settled()
 	c.stop(2)
 	c.putBack(2, machine)
@@ -106,17 +106,17 @@ func TestOutdatedDiskNeedsACommand(t *testing.T) {
 			t.Fatal(err)
 		}
 		old := c.swap("")
-		birth := c.refill(manage.LayoutChange{AcceptLoss: true})
+		birth := c.refill(topology.LayoutChange{AcceptLoss: true})
 		c.settled()
-		if _, err := manage.ChangeLayout(t.Context(), c.conn, &manage.LayoutChange{Refill: c.id, Merge: true}); !errors.Is(err, foci.Invalid) {
+		if _, err := topology.ChangeLayout(t.Context(), c.conn, &topology.LayoutChange{Refill: c.id, Merge: true}); !errors.Is(err, foci.Invalid) {
 			t.Errorf("a merge of the current disk returned %v", err)
 		}
 
 		c.swap(old)
 		c.wantRefused(birth)
-		merge := manage.LayoutChange{Refill: c.id, Merge: true, AcceptLoss: true}
+		merge := topology.LayoutChange{Refill: c.id, Merge: true, AcceptLoss: true}
 		soon(t, "the merge is previewed", func() bool { // The client reconnects to the restarted node in the background.
-			return failed(manage.PlanLayout(t.Context(), c.conn, &merge)) == nil
+			return failed(topology.PlanLayout(t.Context(), c.conn, &merge)) == nil
 		})
 		c.stop(2)
 		c.start(2)
@@ -143,7 +143,7 @@ func TestReplacedMachineStartsAgain(t *testing.T) {
 		c.stop(2)
 		c.start(2)
 		c.wantRefused(birth)
-		c.refill(manage.LayoutChange{})
+		c.refill(topology.LayoutChange{})
 		c.settled()
 		all := c.conn.Session(client.SessionOptions{Read: foci.All, Timeout: patience})
 		if got := get(t, all, "shared", client.GetOptions{}); string(got) != "content" {
@@ -186,11 +186,11 @@ func TestOnlyThePredecessorReturnsDuringARefill(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startReplacing(t)
 		first := c.swap("")
-		c.refill(manage.LayoutChange{})
+		c.refill(topology.LayoutChange{})
 		c.settled()
 		c.stop(1)
 		second := c.swap("")
-		birth := c.refill(manage.LayoutChange{})
+		birth := c.refill(topology.LayoutChange{})
 
 		c.swap(first)
 		c.wantRefused(birth)

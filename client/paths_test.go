@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -31,7 +31,7 @@ func TestProbePaths(t *testing.T) {
 		var asking sync.WaitGroup
 		for range 3 {
 			asking.Go(func() {
-				all, err := inspect.ProbePaths(t.Context(), c)
+				all, err := peer.ProbePaths(t.Context(), c)
 				if err != nil || len(all) != 4 {
 					t.Errorf("%d reports, %v; want those of the client and three nodes", len(all), err)
 					return

@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -32,10 +32,10 @@ func TestPrefixQuotaLimitsEveryKindOfBucket(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, cl := t.Context(), newCluster(t, 1).dialWith(client.Config{})
 		s := cl.Session(client.SessionOptions{})
-		wantCause(t, "the quota", manage.SetPrefixQuota(ctx, cl, "acme-", manage.PrefixQuotaOptions{Bytes: new(int64(100)), Buckets: new(int64(3))}), nil)
-		wantCause(t, "a reserved prefix", manage.SetPrefixQuota(ctx, cl, "foci.", manage.PrefixQuotaOptions{}), foci.Invalid)
-		wantCause(t, "an overlap", manage.SetPrefixQuota(ctx, cl, "acme-corp-", manage.PrefixQuotaOptions{}), foci.PreconditionFailed)
-		wantCause(t, "an accepted overlap", manage.SetPrefixQuota(ctx, cl, "acme-corp-", manage.PrefixQuotaOptions{Objects: new(int64(1)), AcceptOverlap: true}), nil)
+		wantCause(t, "the quota", bucketlayout.SetPrefixQuota(ctx, cl, "acme-", bucketlayout.PrefixQuotaOptions{Bytes: new(int64(100)), Buckets: new(int64(3))}), nil)
+		wantCause(t, "a reserved prefix", bucketlayout.SetPrefixQuota(ctx, cl, "foci.", bucketlayout.PrefixQuotaOptions{}), foci.Invalid)
+		wantCause(t, "an overlap", bucketlayout.SetPrefixQuota(ctx, cl, "acme-corp-", bucketlayout.PrefixQuotaOptions{}), foci.PreconditionFailed)
+		wantCause(t, "an accepted overlap", bucketlayout.SetPrefixQuota(ctx, cl, "acme-corp-", bucketlayout.PrefixQuotaOptions{Objects: new(int64(1)), AcceptOverlap: true}), nil)
 
 		wantCause(t, "a file system", cl.CreateBucket(ctx, "acme-fs", client.BucketOptions{FileSystem: true}), nil)
 		wantCause(t, "a first write", putZeros(t, s, "acme-corp-a", "a", 60), nil)
@@ -49,16 +49,16 @@ func TestPrefixQuotaLimitsEveryKindOfBucket(t *testing.T) {
 		if q, err := s.EffectiveQuota(ctx, "acme-fs"); err != nil || q != (client.Quota{Bytes: 40}) {
 			t.Errorf("the file system may hold %+v: %v", q, err)
 		}
-		want := manage.PrefixUsage{PrefixQuota: manage.PrefixQuota{Prefix: "acme-", Bytes: 100, Buckets: 3, MaxRetentionDays: 365}, UsedBytes: 60, UsedObjects: 1, UsedBuckets: 3}
-		if all, err := manage.PrefixUsages(ctx, s); err != nil || len(all) != 2 || all[0] != want {
+		want := bucketlayout.PrefixUsage{PrefixQuota: bucketlayout.PrefixQuota{Prefix: "acme-", Bytes: 100, Buckets: 3, MaxRetentionDays: 365}, UsedBytes: 60, UsedObjects: 1, UsedBuckets: 3}
+		if all, err := bucketlayout.PrefixUsages(ctx, s); err != nil || len(all) != 2 || all[0] != want {
 			t.Errorf("the usage is %+v: %v", all, err)
 		}
 
-		wantCause(t, "a lower limit", manage.SetPrefixQuota(ctx, cl, "acme-", manage.PrefixQuotaOptions{Bytes: new(int64(50))}), nil)
+		wantCause(t, "a lower limit", bucketlayout.SetPrefixQuota(ctx, cl, "acme-", bucketlayout.PrefixQuotaOptions{Bytes: new(int64(50))}), nil)
 		_, err = s.Remove(ctx, foci.Name{Bucket: "acme-corp-a", Key: "a"})
 		wantCause(t, "a delete above the quota", err, nil)
 		wantCause(t, "a write after the delete", putZeros(t, s, "acme-c", "a", 50), nil)
-		wantCause(t, "the removal", manage.RemovePrefixQuota(ctx, cl, "acme-", ""), nil)
+		wantCause(t, "the removal", bucketlayout.RemovePrefixQuota(ctx, cl, "acme-", ""), nil)
 		wantCause(t, "a write without a quota", putZeros(t, s, "acme-d", "a", 1000), nil)
 	})
 }
@@ -70,7 +70,7 @@ func TestPrefixQuotaSpansNodes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cl := newManual(t, 3, 1, nil).dialWith(client.Config{})
 		s := cl.Session(client.SessionOptions{})
-		wantCause(t, "the quota", manage.SetPrefixQuota(t.Context(), cl, "acme-", manage.PrefixQuotaOptions{Bytes: new(int64(1000))}), nil)
+		wantCause(t, "the quota", bucketlayout.SetPrefixQuota(t.Context(), cl, "acme-", bucketlayout.PrefixQuotaOptions{Bytes: new(int64(1000))}), nil)
 		for i := range 12 { // The keys are on all nodes.
 			wantCause(t, "an empty object", putZeros(t, s, "acme-a", fmt.Sprint("key-", i), 0), nil)
 		}
@@ -100,7 +100,7 @@ func TestRemovedEntriesCountAgainstAQuota(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, cl := t.Context(), newCluster(t, 1).dialWith(client.Config{})
 		s, withEntry := cl.Session(client.SessionOptions{}), client.BucketOptions{Retention: &client.Retention{Versions: 1}}
-		wantCause(t, "the quota", manage.SetPrefixQuota(ctx, cl, "acme-", manage.PrefixQuotaOptions{Buckets: new(int64(2))}), nil)
+		wantCause(t, "the quota", bucketlayout.SetPrefixQuota(ctx, cl, "acme-", bucketlayout.PrefixQuotaOptions{Buckets: new(int64(2))}), nil)
 		for _, name := range []string{"acme-a", "acme-b"} {
 			wantCause(t, "a creation", cl.CreateBucket(ctx, name, withEntry), nil)
 			wantCause(t, "a removal", cl.RemoveBucket(ctx, name, client.BucketOptions{}), nil)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
@@ -41,7 +41,7 @@ func TestNewBucketDoesNotReadEachSetting(t *testing.T) {
 		sent := func() uint64 {
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel() // Only this process responds.
-			all, _ := inspect.Txns(ctx, s.Client())
+			all, _ := peer.Txns(ctx, s.Client())
 			return all[0].Is.Counters.Submitted
 		}
 		before := sent()

@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/diskhealth"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -129,7 +129,7 @@ func TestQuotaOnFourDisks(t *testing.T) {
 			w.configure(t, s.Client(), own, &client.Quota{Bytes: limit})
 			w.createBucket(t, s.Client(), tenant, "2+2")
 			w.configure(t, s.Client(), tenant, nil)
-			checked(0, manage.SetPrefixQuota(t.Context(), s.Client(), tenant, manage.PrefixQuotaOptions{Bytes: &limit}))(t)
+			checked(0, bucketlayout.SetPrefixQuota(t.Context(), s.Client(), tenant, bucketlayout.PrefixQuotaOptions{Bytes: &limit}))(t)
 			for _, bucket := range []string{own, tenant} {
 				t.Log(bucket)
 				w.fill(t, s, bucket)
@@ -195,7 +195,7 @@ func TestQuotaIgnoresAReplicaThatIsStillDeleting(t *testing.T) {
 		var gates [3]syncGate
 		c := newClusterWith(t, 3, func(i int, cfg *node.Config) { cfg.FS = vfs.Observe(cfg.FS, &gates[i]) })
 		s, all := c.dial(client.SessionOptions{Timeout: patience}), c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience})
-		checked(0, manage.SetPrefixQuota(t.Context(), s.Client(), "acme-", manage.PrefixQuotaOptions{Bytes: new(int64(100))}))(t)
+		checked(0, bucketlayout.SetPrefixQuota(t.Context(), s.Client(), "acme-", bucketlayout.PrefixQuotaOptions{Bytes: new(int64(100))}))(t)
 		c.awaitLayout(s.Client())
 		for i := range 9 {
 			old := foci.Name{Bucket: "acme-a", Key: fmt.Sprint("old-", i)}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -63,17 +63,17 @@ func TestTwoLayoutsOfOneEpoch(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		if _, err := manage.ChangeLayout(t.Context(), conn, &manage.LayoutChange{Weights: map[foci.BackendID]uint32{c.Layout.Backends[0].ID: 50}}); !errors.Is(err, foci.NotReady) {
+		if _, err := topology.ChangeLayout(t.Context(), conn, &topology.LayoutChange{Weights: map[foci.BackendID]uint32{c.Layout.Backends[0].ID: 50}}); !errors.Is(err, foci.NotReady) {
 			t.Errorf("a change: %v", err)
 		}
-		if _, err := manage.RecoverLayout(t.Context(), conn, foci.NodeID{}, false, "test"); !errors.Is(err, foci.Invalid) || !strings.Contains(err.Error(), "uses a different layout of epoch 5") {
+		if _, err := topology.RecoverLayout(t.Context(), conn, foci.NodeID{}, false, "test"); !errors.Is(err, foci.Invalid) || !strings.Contains(err.Error(), "uses a different layout of epoch 5") {
 			t.Errorf("a recovery without a choice: %v", err)
 		}
-		if _, err := manage.RecoverLayout(t.Context(), conn, c.Layout.Nodes[1].ID, false, "test"); err != nil {
+		if _, err := topology.RecoverLayout(t.Context(), conn, c.Layout.Nodes[1].ID, false, "test"); err != nil {
 			t.Fatal(err)
 		}
 		put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), "key", []byte("content"))
-		l, err := manage.Layout(t.Context(), conn)
+		l, err := topology.Layout(t.Context(), conn)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -100,7 +100,7 @@ func TestNobodyHasTheLayout(t *testing.T) {
 		}
 		conn := dial()
 		put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), "key", []byte("content"))
-		if _, err := manage.ChangeLayout(t.Context(), conn, &manage.LayoutChange{Weights: map[foci.BackendID]uint32{c.Layout.Backends[0].ID: 50}}); err != nil {
+		if _, err := topology.ChangeLayout(t.Context(), conn, &topology.LayoutChange{Weights: map[foci.BackendID]uint32{c.Layout.Backends[0].ID: 50}}); err != nil {
 			t.Fatal(err)
 		}
 		for _, n := range c.Nodes {
@@ -123,10 +123,10 @@ func TestNobodyHasTheLayout(t *testing.T) {
 		}
 		awaitLinks(t, c)
 		conn = dial()
-		if _, err := manage.RecoverLayout(t.Context(), conn, foci.NodeID{}, false, "test"); !errors.Is(err, foci.Invalid) || !strings.Contains(err.Error(), "has used a layout of epoch 2 that the node has lost") {
+		if _, err := topology.RecoverLayout(t.Context(), conn, foci.NodeID{}, false, "test"); !errors.Is(err, foci.Invalid) || !strings.Contains(err.Error(), "has used a layout of epoch 2 that the node has lost") {
 			t.Errorf("a recovery without a choice: %v", err)
 		}
-		if _, err := manage.RecoverLayout(t.Context(), conn, c.Layout.Nodes[1].ID, false, "test"); err != nil {
+		if _, err := topology.RecoverLayout(t.Context(), conn, c.Layout.Nodes[1].ID, false, "test"); err != nil {
 			t.Fatal(err)
 		}
 		put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), "key", []byte("content"))

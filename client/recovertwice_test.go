@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -109,7 +109,7 @@ func TestRecoveryWithoutAnAnswer(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		_, err = manage.RecoverLayout(t.Context(), conn, foci.NodeID{}, false, "test")
+		_, err = topology.RecoverLayout(t.Context(), conn, foci.NodeID{}, false, "test")
 		if !recovered() {
 			t.Fatalf("the first node has not done it: %v", err)
 		}
@@ -145,7 +145,7 @@ func TestRecoveriesAtOnce(t *testing.T) {
 		var all sync.WaitGroup
 		for range 4 {
 			all.Go(func() {
-				_, err := manage.RecoverLayout(t.Context(), conn, c.Layout.Nodes[0].ID, false, "test")
+				_, err := topology.RecoverLayout(t.Context(), conn, c.Layout.Nodes[0].ID, false, "test")
 				t.Log(err)
 			})
 		}
@@ -184,7 +184,7 @@ func TestOtherLayoutIsGone(t *testing.T) {
 		if err := c.Stop(3); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := manage.RecoverLayout(t.Context(), conn, foci.NodeID{}, false, "test"); err != nil {
+		if _, err := topology.RecoverLayout(t.Context(), conn, foci.NodeID{}, false, "test"); err != nil {
 			t.Fatal(err)
 		}
 		for _, n := range c.Nodes[:3] {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -24,7 +24,7 @@ func TestRemotesInTheirOrder(t *testing.T) {
 			remotes := []string{c.remotesIn(order[0])[0], c.remotesIn(order[1])[1]}
 			cl := c.dialWith(client.Config{Remotes: remotes})
 			testwait.Until(t, patience, "the table of the first remote is used, and the other known", func() error {
-				for _, r := range inspect.Routes(cl) {
+				for _, r := range peer.Routes(cl) {
 					if len(r.Tables) != 2 {
 						return fmt.Errorf("%s has tables %+v", r.Name, r.Tables)
 					}

@@ -14,9 +14,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -87,7 +87,7 @@ func TestAskedComparisonWaitsForHints(t *testing.T) {
 		soon(t, "the hints are delivered", func() bool {
 			n, _ := hintsOf(t, conn)
 			if n > 0 && !waited {
-				_, err := manage.Comparisons(t.Context(), conn, true)
+				_, err := topology.Comparisons(t.Context(), conn, true)
 				waited = err == nil
 			}
 			return n == 0
@@ -96,7 +96,7 @@ func TestAskedComparisonWaitsForHints(t *testing.T) {
 			t.Fatal("no comparison was asked for while there were hints")
 		}
 		soon(t, "the comparison ends", func() bool {
-			all, err := manage.Comparisons(t.Context(), conn, false)
+			all, err := topology.Comparisons(t.Context(), conn, false)
 			for _, p := range all {
 				if p.Is == nil || slices.ContainsFunc(*p.Is, func(r report.ComparisonReport) bool { return r.Asked }) {
 					return false
@@ -117,11 +117,11 @@ func TestAskedComparisonWaitsForHints(t *testing.T) {
 func (c *cluster) compared(conn *client.Client) (repaired uint64) {
 	t := c.t
 	t.Helper()
-	if _, err := manage.Comparisons(t.Context(), conn, true); err != nil {
+	if _, err := topology.Comparisons(t.Context(), conn, true); err != nil {
 		t.Fatal(err)
 	}
 	soon(t, "the replicas are compared and equal", func() bool {
-		all, err := manage.Comparisons(t.Context(), conn, false)
+		all, err := topology.Comparisons(t.Context(), conn, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +139,7 @@ func (c *cluster) compared(conn *client.Client) (repaired uint64) {
 			}
 		}
 		if equal < 3 && !asked { // sums were not complete, or a node not reachable yet
-			_, err = manage.Comparisons(t.Context(), conn, true)
+			_, err = topology.Comparisons(t.Context(), conn, true)
 		}
 		return equal == 3 && err == nil
 	})
@@ -190,7 +190,7 @@ func (c *cluster) putBack(i int, older string) {
 // liveSums are the digest sums of all backends.
 func liveSums(t *testing.T, conn *client.Client) map[string]bool {
 	t.Helper()
-	nodes, err := inspect.Nodes(t.Context(), conn)
+	nodes, err := peer.Nodes(t.Context(), conn)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +213,7 @@ func TestBadRecordsAreReplaced(t *testing.T) {
 		put(t, s, "rots", content)
 		spoil(t, c.Dir(0), content)
 		damaged := func() (n uint64) {
-			nodes, err := inspect.Nodes(t.Context(), conn)
+			nodes, err := peer.Nodes(t.Context(), conn)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -224,11 +224,11 @@ func TestBadRecordsAreReplaced(t *testing.T) {
 			}
 			return n
 		}
-		if _, err := manage.Scrubs(t.Context(), conn, true); err != nil {
+		if _, err := topology.Scrubs(t.Context(), conn, true); err != nil {
 			t.Fatal(err)
 		}
 		soon(t, "it is found", func() bool { return damaged() == 1 })
-		if _, err := manage.Comparisons(t.Context(), conn, true); err != nil {
+		if _, err := topology.Comparisons(t.Context(), conn, true); err != nil {
 			t.Fatal(err)
 		}
 		soon(t, "it is replaced", func() bool { return damaged() == 0 })

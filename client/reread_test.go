@@ -14,7 +14,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -74,7 +74,7 @@ func awaitParked(t *testing.T, s *client.Session, replicaRequests int) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // this process alone answers
 	testwait.Until(t, patience, fmt.Sprintf("%d replica requests to wait", replicaRequests), func() error {
-		all, _ := inspect.Txns(ctx, s.Client())
+		all, _ := peer.Txns(ctx, s.Client())
 		is := all[0].Is
 		waiting := len(is.Pending) + is.More
 		k := &is.Counters

@@ -11,7 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -118,8 +118,8 @@ func TestJoin(t *testing.T) {
 		if _, err := m.Session(client.SessionOptions{}).Put(t.Context(), name, strings.NewReader("x"), 1, client.PutOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		var mine *inspect.Route
-		for _, r := range inspect.Routes(c.dialWith(client.Config{})) {
+		var mine *peer.Route
+		for _, r := range peer.Routes(c.dialWith(client.Config{})) {
 			if r.Role == foci.RoleClient {
 				mine = &r
 			}
@@ -246,7 +246,7 @@ func TestClientHearsOfChanges(t *testing.T) {
 		}
 		defer m.Close()
 		beforeWatchExpires(t, "the client hears of it", func() bool {
-			for _, r := range inspect.Routes(cl) {
+			for _, r := range peer.Routes(cl) {
 				if len(r.Addrs) == 1 && r.Addrs[0].Addr == addr && r.ToldBy != "" {
 					return true
 				}
@@ -269,8 +269,8 @@ func TestStay(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer cl.Close()
-		soon(t, "it knows all", func() bool { return len(inspect.Routes(cl)) == 3 })
-		own, err := inspect.Mesh(ctx, cl)
+		soon(t, "it knows all", func() bool { return len(peer.Routes(cl)) == 3 })
+		own, err := peer.Mesh(ctx, cl)
 		if err != nil || len(own[0].Is.Links) != 1 || own[0].Is.Links[0].Peer.Node != c.Nodes[1].ID() {
 			t.Errorf("%+v, %v", own[0].Is.Links, err)
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // NodeStatus describes a node of the cluster. The command foci node ls --json prints each node's complete report.
@@ -24,7 +24,7 @@ type NodeStatus struct {
 	Maintenance bool `json:"maintenance,omitempty"`
 }
 
-func nodeStatusOf(n *inspect.NodeStatus) NodeStatus {
+func nodeStatusOf(n *peer.NodeStatus) NodeStatus {
 	return NodeStatus{
 		ID: n.ID, Name: n.Name, Role: n.Role, Up: n.Up, Error: n.Error, Lost: n.Lost,
 		Addrs: n.Addrs, Groups: n.Groups, Maintenance: n.Maintenance,
@@ -35,7 +35,7 @@ func nodeStatusOf(n *inspect.NodeStatus) NodeStatus {
 // respond is yielded with Error set.
 func (c *Client) NodeStates(ctx context.Context) iter.Seq[NodeStatus] {
 	return func(yield func(NodeStatus) bool) {
-		for n := range inspect.NodeStates(ctx, c) {
+		for n := range peer.NodeStates(ctx, c) {
 			if !yield(nodeStatusOf(&n)) {
 				return
 			}
@@ -46,7 +46,7 @@ func (c *Client) NodeStates(ctx context.Context) iter.Seq[NodeStatus] {
 // Nodes returns the status of every node, in layout order. For a node that does not respond, it
 // adds when and why the other nodes lost contact.
 func (c *Client) Nodes(ctx context.Context) ([]NodeStatus, error) {
-	nodes, err := inspect.Nodes(ctx, c)
+	nodes, err := peer.Nodes(ctx, c)
 	all := make([]NodeStatus, len(nodes))
 	for i := range nodes {
 		all[i] = nodeStatusOf(&nodes[i])

@@ -8,8 +8,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -89,7 +89,7 @@ func TestLeftBehindStaysAway(t *testing.T) {
 		kept := random(70<<10, 1) // more than a segment: the newest one is not compacted
 		soon(t, "the tombstone is destroyed, and the bucket has its former groups again", func() bool {
 			put(t, s, "kept", kept)
-			if _, err := manage.Compactions(t.Context(), conn, true); err != nil {
+			if _, err := topology.Compactions(t.Context(), conn, true); err != nil {
 				t.Fatal(err)
 			}
 			return conn.CreateBucket(t.Context(), moved.Bucket, client.BucketOptions{Groups: []foci.Group{1, 2, 3}}) == nil

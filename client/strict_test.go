@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
@@ -17,7 +17,7 @@ import (
 // served is how many requests of a method the nodes have answered.
 func served(t *testing.T, c *client.Client, method string) (n uint64) {
 	t.Helper()
-	all, err := inspect.Mesh(t.Context(), c)
+	all, err := peer.Mesh(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -39,7 +39,7 @@ func TestTombstonesAreDestroyed(t *testing.T) {
 		kept := random(70<<10, 1) // more than a segment: the newest one is not compacted
 		replace := func() {
 			put(t, s, "kept", kept)
-			if _, err := manage.Compactions(t.Context(), conn, true); err != nil {
+			if _, err := topology.Compactions(t.Context(), conn, true); err != nil {
 				t.Fatal(err)
 			}
 		}

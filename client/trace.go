@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 type traceKey struct{}
@@ -36,7 +36,7 @@ type TraceStep struct {
 // which come from each process's own clock. Each process remembers its last 4,096 steps of all operations. If a node
 // does not answer, Trace returns the steps from the other processes and an error that names the node.
 func (c *Client) Trace(ctx context.Context, id foci.TraceID) (all []TraceStep, err error) {
-	steps, err := inspect.Trace(ctx, c, id)
+	steps, err := peer.Trace(ctx, c, id)
 	for _, s := range steps {
 		all = append(all, TraceStep(s))
 	}

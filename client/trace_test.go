@@ -6,7 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
@@ -26,7 +26,7 @@ func TestTrace(t *testing.T) {
 		put(t, s, "other", []byte("y"))
 		var text string
 		soon(t, "the steps are there", func() bool {
-			steps, err := inspect.Trace(t.Context(), conn, id)
+			steps, err := peer.Trace(t.Context(), conn, id)
 			if foci.KindOf(err) != foci.Unreachable {
 				t.Fatalf("one node cannot be asked, the error is %v", err)
 			}
@@ -48,7 +48,7 @@ func TestTrace(t *testing.T) {
 		if n := strings.Count(text, "n1: record"); n != 1 {
 			t.Errorf("n1 has %d records of the trace, want 1: %s", n, text)
 		}
-		if steps, _ := inspect.Trace(t.Context(), conn, id+2); len(steps) != 0 {
+		if steps, _ := peer.Trace(t.Context(), conn, id+2); len(steps) != 0 {
 			t.Errorf("another trace has %d steps", len(steps))
 		}
 	})

@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -35,7 +35,7 @@ func TestTwoOfThreeDisksAreLost(t *testing.T) {
 			for i := range 2 {
 				id := c.Layout.Backends[i].ID
 				soon(t, "the new directory has its place", func() bool { // the keepers may be electing a leader
-					_, err := manage.ChangeLayout(t.Context(), conn, &manage.LayoutChange{Refill: id, AcceptLoss: accept})
+					_, err := topology.ChangeLayout(t.Context(), conn, &topology.LayoutChange{Refill: id, AcceptLoss: accept})
 					if err != nil {
 						t.Log(err)
 					}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -49,7 +49,7 @@ func TestUnnamedChunksAreFreed(t *testing.T) {
 
 		resume()
 		soon(t, "only what is named takes space", func() bool {
-			all, err := manage.Compactions(t.Context(), conn, true)
+			all, err := topology.Compactions(t.Context(), conn, true)
 			if err != nil {
 				t.Fatal(err)
 			}

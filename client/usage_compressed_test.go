@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
@@ -40,13 +40,13 @@ func TestUsageAndPreviewCountStoredBytes(t *testing.T) {
 		}
 		b.wantRefusal(b.put("more", 1, client.PutOptions{})) // The quota counts the content's size.
 
-		r := checked(manage.RedundancyOf(t.Context(), b.Session, "counted"))(t)
+		r := checked(bucketlayout.RedundancyOf(t.Context(), b.Session, "counted"))(t)
 		if r.ContentBytes != content || r.SavedBytes != content-u.StoredBytes || r.DiskBytes != 3*u.StoredBytes {
 			t.Errorf("the redundancy is %+v, want three replicas of %d bytes", r, u.StoredBytes)
 		}
 
-		dryRun := manage.GroupOptions{DryRun: true, AcceptLowerRedundancy: true}
-		plan := checked(manage.SetErasure(t.Context(), b.Client(), "counted", "2+1", []foci.Group{1, 2, 3}, dryRun))(t)
+		dryRun := bucketlayout.GroupOptions{DryRun: true, AcceptLowerRedundancy: true}
+		plan := checked(bucketlayout.SetErasure(t.Context(), b.Client(), "counted", "2+1", []foci.Group{1, 2, 3}, dryRun))(t)
 		isAbout := func(got uint64, factor float64) bool {
 			want := factor * float64(u.StoredBytes)
 			return float64(got) > 0.99*want && float64(got) < 1.01*want

@@ -10,8 +10,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -92,7 +92,7 @@ func TestUsageSumsOneGroup(t *testing.T) {
 		}
 		for name, count := range map[string]int{"counted": 1, "other": 0} {
 			usages, usageErr := b.UsagesOf(t.Context(), name, "empty")
-			redundancies, err := manage.RedundanciesOf(t.Context(), b.Session, name, "empty")
+			redundancies, err := bucketlayout.RedundanciesOf(t.Context(), b.Session, name, "empty")
 			if usageErr != nil || err != nil || len(usages) != count || len(redundancies) != count {
 				t.Fatalf("the selection of %s gives %+v (%v) and %+v (%v)", name, usages, usageErr, redundancies, err)
 			}

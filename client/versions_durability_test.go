@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -99,8 +99,8 @@ func (c *cluster) refill(t *testing.T, i int) {
 func awaitKeepers(t *testing.T, conn *client.Client) {
 	t.Helper()
 	soon(t, "every keeper votes", func() bool {
-		l, err := manage.Layout(t.Context(), conn)
-		return err == nil && len(l.Keepers) == 3 && !slices.ContainsFunc(l.Keepers, func(k manage.KeeperStatus) bool { return !k.Joined })
+		l, err := topology.Layout(t.Context(), conn)
+		return err == nil && len(l.Keepers) == 3 && !slices.ContainsFunc(l.Keepers, func(k topology.KeeperStatus) bool { return !k.Joined })
 	})
 }
 
@@ -152,7 +152,7 @@ func TestDeletedVersionsStayDeleted(t *testing.T) {
 			if _, err := s.Put(t.Context(), foci.Name{Bucket: "litter", Key: "kept"}, bytes.NewReader(random(70<<10, 1)), 70<<10, client.PutOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := manage.Compactions(t.Context(), s.Client(), true); err != nil {
+			if _, err := topology.Compactions(t.Context(), s.Client(), true); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -229,7 +229,7 @@ func TestReclaimedIsAskedOnce(t *testing.T) {
 		if _, err := s.Get(client.WithTrace(t.Context(), id), name("k"), client.GetOptions{Version: p1}); !errors.Is(err, foci.Gone) {
 			t.Fatalf("%v, want Gone", err)
 		}
-		steps, err := inspect.Trace(t.Context(), cl, id)
+		steps, err := peer.Trace(t.Context(), cl, id)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -21,7 +21,7 @@ func TestLongPutsAreSentOnce(t *testing.T) {
 		conn := newCluster(t, 1).dialWith(client.Config{})
 		s := conn.Session(client.SessionOptions{Timeout: patience, Stall: time.Minute})
 		resent := func() (n uint64) {
-			all, err := inspect.Txns(t.Context(), conn)
+			all, err := peer.Txns(t.Context(), conn)
 			if err != nil {
 				t.Fatal(err)
 			}

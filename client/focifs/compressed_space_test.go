@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testcontent"
@@ -34,7 +34,7 @@ func (m spaceMeter) check(err error) {
 // logBytes returns the size of the logs once the file system's blocks have their final form.
 func (m spaceMeter) logBytes(name string) int64 {
 	testwait.Until(m.t, time.Minute, "no block waits for erasure coding", func() error {
-		r, err := manage.RedundancyOf(m.t.Context(), m.conn.Session(client.SessionOptions{}), name)
+		r, err := bucketlayout.RedundancyOf(m.t.Context(), m.conn.Session(client.SessionOptions{}), name)
 		if err == nil && (r.Scanning || r.WaitingBytes > 0) {
 			return fmt.Errorf("the redundancy is %+v", r)
 		}

@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // servedBy returns the number of requests of each method that the nodes have served.
 func servedBy(t *testing.T, requester *client.Client) map[string]uint64 {
 	t.Helper()
-	all, err := inspect.Mesh(t.Context(), requester)
+	all, err := peer.Mesh(t.Context(), requester)
 	must(t, err)
 	n := map[string]uint64{}
 	for _, p := range all {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/foci-store/foci/internal/backup/held"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // accessWarnings returns the warnings about restored users, API tokens, named keys, roles and OpenID providers. It ignores errors,
@@ -28,7 +28,7 @@ func (r *restoring) accessWarnings(ctx context.Context) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("the secret of user %[1]s was not restored, because this cluster has already created that user with its own secret; "+
 			"give the clients the new secret, or set the old secret with foci user rotate-secret %[1]s --only --secret FILE", name))
 	}
-	nodes, _ := inspect.Nodes(ctx, r.client)
+	nodes, _ := peer.Nodes(ctx, r.client)
 	keys, _ := account.Users{Session: s}.LockedOutKeys(ctx, nodes)
 	if len(keys) > 0 {
 		warnings = append(warnings, "the secrets of "+display.Plural(len(keys), "named key")+" need the cluster key of the old cluster: "+

@@ -13,9 +13,9 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // The values of [Item.Type].

@@ -12,11 +12,11 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -185,7 +185,7 @@ func (r *restoring) placement(bucket string) client.BucketOptions {
 	}
 	all := slices.Sorted(l.Ring.Groups())
 	choices := [][]foci.Group{old, l.GroupsOf(""), all[:min(len(all), len(old))]}
-	if d := manage.DefaultErasureOf(r.client); d != nil && d.Code == code {
+	if d := bucketlayout.DefaultErasureOf(r.client); d != nil && d.Code == code {
 		choices = slices.Insert(choices, 0, d.Groups)
 	}
 	for _, groups := range choices {
@@ -301,11 +301,11 @@ func (r *restoring) applySettings(ctx context.Context) error {
 // operator has set for the new cluster.
 func (r *restoring) restorePrefixQuotas(ctx context.Context) error {
 	for prefix, q := range r.m.PrefixQuotas {
-		o := manage.PrefixQuotaOptions{
+		o := bucketlayout.PrefixQuotaOptions{
 			Bytes: &q.Bytes, Objects: &q.Objects, Buckets: &q.Buckets, MaxRetentionDays: &q.MaxRetentionDays,
 			IfAbsent: true, AcceptOverlap: true, Why: restoreReason,
 		}
-		if err := manage.SetPrefixQuota(ctx, r.client, prefix, o); err != nil && foci.KindOf(err) != foci.PreconditionFailed {
+		if err := bucketlayout.SetPrefixQuota(ctx, r.client, prefix, o); err != nil && foci.KindOf(err) != foci.PreconditionFailed {
 			return err
 		}
 	}

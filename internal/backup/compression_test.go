@@ -10,10 +10,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -99,7 +99,7 @@ func TestBackupOfCompressedBuckets(t *testing.T) {
 		check[Report](t)(VerifySource(ctx, from, Options{}))
 
 		_, to := start(t, 1)
-		must(t, manage.SetDefaultCompression(ctx, to, client.CompressionAll, ""))
+		must(t, bucketlayout.SetDefaultCompression(ctx, to, client.CompressionAll, ""))
 		check[Report](t)(RestoreFrom(ctx, to, from, Options{}))
 		wantCompression(t, to, map[string]layout.Compression{"books": "on", "former": "", "vault": "all", "plain": ""})
 		for _, bucket := range []string{"books", "former", "plain"} {
@@ -163,7 +163,7 @@ func TestBackupOfCompressedCodedBucketAndFileSystem(t *testing.T) {
 			t.Fatalf("the backup has the compressed records %v", got)
 		}
 		_, to := start(t, 3)
-		must(t, manage.SetDefaultCompression(ctx, to, client.CompressionAll, ""))
+		must(t, bucketlayout.SetDefaultCompression(ctx, to, client.CompressionAll, ""))
 		check[Report](t)(RestoreFrom(ctx, to, from, Options{}))
 		check[PartReport](t)(RestorePart(ctx, to, from, Request{Selection: Selection{Bucket: home}, ToBucket: "second"}, Options{}))
 		wantCompression(t, to, map[string]layout.Compression{"books": "on", "films": "", home: "on", "second": "on"})

@@ -6,9 +6,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/manage"
 )
 
 // The new cluster gets the settings of the old cluster, except where its operator has already chosen otherwise. The new
@@ -48,11 +48,11 @@ func (r *restoring) restoreReplicas(ctx context.Context) error {
 		r.warn("the new cluster keeps its %d replicas, whereas the old cluster had %d; see foci redundancy", has, saved)
 		return nil
 	}
-	plan, err := manage.SetReplicas(ctx, r.client, "", saved, manage.GroupOptions{AcceptLowerRedundancy: true, Why: restoreReason})
+	plan, err := bucketlayout.SetReplicas(ctx, r.client, "", saved, bucketlayout.GroupOptions{AcceptLowerRedundancy: true, Why: restoreReason})
 	if err != nil || plan.Unchanged {
 		return r.warnIfRefused("number of replicas", "foci redundancy", err)
 	}
-	return manage.WaitForGroups(ctx, r.client, plan, nil)
+	return bucketlayout.WaitForGroups(ctx, r.client, plan, nil)
 }
 
 // restoreDefaults runs after all buckets exist, because the defaults apply only to new buckets.
@@ -78,15 +78,15 @@ func (r *restoring) restoreDefaults(ctx context.Context) error {
 			return err
 		}
 	}
-	switch has := manage.DefaultErasureOf(r.client); {
+	switch has := bucketlayout.DefaultErasureOf(r.client); {
 	case d.Erasure == "" || has != nil && has.Code == d.Erasure:
 		return nil
 	case has != nil:
 		r.warn("the new cluster keeps its default erasure code %s, whereas the old cluster had %s; see foci redundancy", has.Code, d.Erasure)
 		return nil
 	}
-	o := manage.GroupOptions{AcceptLowerRedundancy: true, AcceptMoreReplicas: true, Why: restoreReason}
-	return r.warnIfRefused("default erasure code "+d.Erasure, "foci redundancy", manage.SetDefaultErasure(ctx, r.client, d.Erasure, nil, o))
+	o := bucketlayout.GroupOptions{AcceptLowerRedundancy: true, AcceptMoreReplicas: true, Why: restoreReason}
+	return r.warnIfRefused("default erasure code "+d.Erasure, "foci redundancy", bucketlayout.SetDefaultErasure(ctx, r.client, d.Erasure, nil, o))
 }
 
 // warnIfRefused turns the refusal of a setting into a warning.

@@ -5,12 +5,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // estimate returns the size of the largest group, and the highest number of objects and chunks in a group.
 func estimate(ctx context.Context, c *client.Client) (size int64, objects uint64) {
-	nodes, _ := inspect.Nodes(ctx, c) // unreachable nodes are left out of the estimate
+	nodes, _ := peer.Nodes(ctx, c) // unreachable nodes are left out of the estimate
 	groupBytes, groupObjects := map[foci.Group]int64{}, map[foci.Group]uint64{}
 	for i := range nodes {
 		if nodes[i].Node == nil {

@@ -10,11 +10,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/backup/held"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // gate stands between a backup and a loader, and diverts the records that must wait for a confirmation; see package

@@ -12,7 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -50,13 +50,13 @@ func TestRestoreOfExtremeValues(t *testing.T) {
 			write(key("%s", keys[i]), 0, 0, client.PutOptions{}) // This version gets the default retention.
 			check[client.Result](t)(s.Delete(ctx, key("%s", keys[r.IntN(len(keys))]), client.Condition{}))
 		}
-		must(t, manage.SetPrefixQuota(ctx, from, "b", manage.PrefixQuotaOptions{Bytes: new(int64(1)), Buckets: new(int64(1)), MaxRetentionDays: new(int64(7))}))
+		must(t, bucketlayout.SetPrefixQuota(ctx, from, "b", bucketlayout.PrefixQuotaOptions{Bytes: new(int64(1)), Buckets: new(int64(1)), MaxRetentionDays: new(int64(7))}))
 		dir := t.TempDir()
 		check[Report](t)(Save(ctx, from, dir, Options{}))
 		_, to := start(t, 1)
 		check[Report](t)(Restore(ctx, to, dir, Options{}))
 
-		if got, want := manage.PrefixQuotas(to), manage.PrefixQuotas(from); !slices.Equal(got, want) {
+		if got, want := bucketlayout.PrefixQuotas(to), bucketlayout.PrefixQuotas(from); !slices.Equal(got, want) {
 			t.Errorf("the restored quotas of prefixes are %+v, want %+v", got, want)
 		}
 		restored := to.Session(client.SessionOptions{})

@@ -8,11 +8,11 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/held"
 	"github.com/foci-store/foci/internal/core/witness"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // ownRecords returns the keys of the records that a new cluster may have in the reserved bucket. A restore keeps these records:

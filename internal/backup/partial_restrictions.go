@@ -10,10 +10,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/held"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/iam"
-	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // keepRestrictions prevents the saved version v from granting more access than the target's newest content does. If

@@ -13,10 +13,10 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/held"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // A restore into a running cluster never widens access:

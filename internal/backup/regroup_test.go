@@ -11,9 +11,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -69,7 +70,7 @@ func TestWorkSpansChangeOfGroups(t *testing.T) {
 		part := check[client.Part](t)(upload.Part(ctx, 1, bytes.NewReader(content), int64(len(content))))
 		want, during := stateOf(t, s, "books").content, t.TempDir()
 
-		check[*report.GroupPlan](t)(manage.ChangeGroups(ctx, c, "books", []foci.Group{2}, manage.GroupOptions{AcceptLowerRedundancy: true}))
+		check[*report.GroupPlan](t)(bucketlayout.ChangeGroups(ctx, c, "books", []foci.Group{2}, bucketlayout.GroupOptions{AcceptLowerRedundancy: true}))
 		check[Report](t)(Save(ctx, c, during, Options{}))
 		testwait.True(t, time.Minute, "the change has finished", func() bool {
 			return !slices.ContainsFunc(nodes.Nodes, func(n *node.Node) bool { return n.Layout().Retains(1, "books") })
@@ -85,7 +86,7 @@ func TestWorkSpansChangeOfGroups(t *testing.T) {
 		}
 
 		testwait.True(t, time.Minute, "group 2 has freed the removed object", func() bool {
-			_, err := manage.Collect(ctx, c, manage.CollectOptions{DeletedOnly: true})
+			_, err := topology.Collect(ctx, c, topology.CollectOptions{DeletedOnly: true})
 			return err == nil && check[client.Usage](t)(s.Usage(ctx, "books")).ChunkBytes == 2*int64(len(content))
 		})
 		must(t, nodes.Stop(0))

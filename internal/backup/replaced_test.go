@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/repo"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -51,8 +51,8 @@ func TestSaveOfReplacedObject(t *testing.T) {
 		testwait.Receive(t, time.Minute, "the first records are saved", reached)
 		put(t, s, n, []byte("new"))
 		testwait.True(t, time.Minute, "the appends are dropped", func() bool {
-			all, err := manage.Compactions(t.Context(), from, true)
-			return err == nil && !slices.ContainsFunc(all, func(n inspect.ProcessStatus[[]report.CompactionReport]) bool {
+			all, err := topology.Compactions(t.Context(), from, true)
+			return err == nil && !slices.ContainsFunc(all, func(n peer.ProcessStatus[[]report.CompactionReport]) bool {
 				return n.Is == nil || (*n.Is)[0].Log > 3<<20
 			})
 		})
@@ -89,7 +89,7 @@ func TestSaveOfFreedContentDuringAnOutage(t *testing.T) {
 		must(t, err)
 		testwait.True(t, time.Hour, "the chunks are freed", func() bool {
 			bubble.Sleep(10 * time.Second)
-			_, err := manage.Collect(ctx, from, manage.CollectOptions{DeletedOnly: true})
+			_, err := topology.Collect(ctx, from, topology.CollectOptions{DeletedOnly: true})
 			return err == nil && check[client.Usage](t)(s.Usage(ctx, "films")).ChunkBytes == 0
 		})
 		must(t, nodes.Stop(2))

@@ -13,12 +13,12 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/buckets/upload"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/remote/sealing"
-	"github.com/foci-store/foci/internal/s3/upload"
 )
 
 // RestoreFrom loads a backup into a new, empty cluster, whose nodes and groups may differ from

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/identity/apitoken"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/remote/apitoken"
 	"github.com/foci-store/foci/internal/testing/authtest"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"

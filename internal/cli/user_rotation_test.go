@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -30,8 +30,8 @@ type nodeChip struct {
 }
 
 // groupStates returns the state of each group of the layout, in order.
-func groupStates(l *layout.Snapshot, nodes []inspect.NodeStatus) []groupState {
-	byID := map[foci.NodeID]*inspect.NodeStatus{}
+func groupStates(l *layout.Snapshot, nodes []peer.NodeStatus) []groupState {
+	byID := map[foci.NodeID]*peer.NodeStatus{}
 	for i := range nodes {
 		byID[nodes[i].ID] = &nodes[i]
 	}
@@ -44,7 +44,7 @@ func groupStates(l *layout.Snapshot, nodes []inspect.NodeStatus) []groupState {
 	groups, unused := map[foci.Group]groupState{}, l.UnusedGroups()
 	for i := range l.Backends {
 		b := &l.Backends[i]
-		n := cmp.Or(byID[b.Node], &inspect.NodeStatus{ID: b.Node, Name: l.NodeName(b.Node)})
+		n := cmp.Or(byID[b.Node], &peer.NodeStatus{ID: b.Node, Name: l.NodeName(b.Node)})
 		g := groups[b.Group]
 		g.Group, g.Unused = b.Group, slices.Contains(unused, b.Group)
 		g.add(n, b.ID, owners[b.ID])
@@ -54,7 +54,7 @@ func groupStates(l *layout.Snapshot, nodes []inspect.NodeStatus) []groupState {
 }
 
 // add adds a backend of the node n to the group.
-func (g *groupState) add(n *inspect.NodeStatus, id foci.BackendID, owner bool) {
+func (g *groupState) add(n *peer.NodeStatus, id foci.BackendID, owner bool) {
 	if !slices.ContainsFunc(g.Nodes, func(c nodeChip) bool { return c.ID == n.ID }) {
 		state := topology.NodeState(n)
 		g.Nodes = append(g.Nodes, nodeChip{n.ID, n.Name, state, healthState(state).Tone()})

@@ -6,9 +6,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
 )
 
 // bucketSettingsHandlers serves the page that changes the settings of a bucket or removes the bucket.
@@ -46,7 +46,7 @@ func (h *bucketSettingsHandlers) renderBucketSettings(w http.ResponseWriter, r *
 		May         settingControls
 		Was, Groups string
 		Usage       *client.Usage
-		Redundancy  *manage.Redundancy
+		Redundancy  *bucketlayout.Redundancy
 		Regroup     *layout.Regroup
 		Serving     *servingSettings
 	}{

@@ -8,8 +8,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/manage"
 )
 
 func TestBucketCompression(t *testing.T) {
@@ -62,7 +62,7 @@ func (b bucketTest) storedSize(t *testing.T) {
 
 func (b bucketTest) compressionDefault(t *testing.T) {
 	const path = "/buckets/new"
-	if err := manage.SetDefaultCompression(t.Context(), b.admin.client, client.CompressionOn, "a test"); err != nil {
+	if err := bucketlayout.SetDefaultCompression(t.Context(), b.admin.client, client.CompressionOn, "a test"); err != nil {
 		t.Fatal(err)
 	}
 	b.admin.get(t, path).want(t, http.StatusOK, `value="on" selected`)

@@ -7,8 +7,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -23,8 +23,8 @@ func (h *bucketSettingsHandlers) convertBucket(w http.ResponseWriter, r *http.Re
 		return err
 	}
 	code, page := strings.ToLower(strings.TrimSpace(r.PostFormValue("erasure"))), link("/buckets/settings", "bucket", b.Name)
-	o := manage.GroupOptions{DryRun: true, Why: "foci console: convert bucket " + b.Name}
-	plan, err := manage.SetErasure(r.Context(), h.client, b.Name, code, nil, o)
+	o := bucketlayout.GroupOptions{DryRun: true, Why: "foci console: convert bucket " + b.Name}
+	plan, err := bucketlayout.SetErasure(r.Context(), h.client, b.Name, code, nil, o)
 	switch {
 	case err != nil:
 	case plan.Unchanged || plan.Running:
@@ -36,7 +36,7 @@ func (h *bucketSettingsHandlers) convertBucket(w http.ResponseWriter, r *http.Re
 			return err
 		}
 		o.DryRun, o.AcceptLowerRedundancy = false, plan.LowersRedundancy
-		_, err = manage.SetErasure(r.Context(), h.client, b.Name, code, nil, o)
+		_, err = bucketlayout.SetErasure(r.Context(), h.client, b.Name, code, nil, o)
 	}
 	if err != nil {
 		f := newBucketForm(bucketFields(b))

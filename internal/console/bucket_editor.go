@@ -8,9 +8,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
 )
 
 // detailTimeout limits each read of optional data for the settings page.
@@ -81,11 +81,11 @@ func (e *bucketEditor) usage(ctx context.Context, b *client.Bucket) *client.Usag
 }
 
 // redundancy returns the redundancy of a bucket, or nil if the redundancy cannot be read.
-func (e *bucketEditor) redundancy(ctx context.Context, b *client.Bucket) *manage.Redundancy {
+func (e *bucketEditor) redundancy(ctx context.Context, b *client.Bucket) *bucketlayout.Redundancy {
 	if b.Creating || b.Export != nil || e.viewer.restricted() {
 		return nil
 	}
-	r, err := manage.RedundancyOf(ctx, impatient(e.client), b.Name)
+	r, err := bucketlayout.RedundancyOf(ctx, impatient(e.client), b.Name)
 	if err != nil {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (e *bucketEditor) settingsForm(ctx context.Context, b *client.Bucket, f *bu
 	defer cancel()
 	out := settingsForm{Form: f, Bucket: b}
 	if e.viewer.isAdmin() {
-		out.Keys, out.KeysErr = manage.EncryptionKeys(ctx, e.client)
+		out.Keys, out.KeysErr = bucketlayout.EncryptionKeys(ctx, e.client)
 	}
 	// If the list lacked the bucket's current key, the browser would select "Off" and the next save would
 	// remove the encryption.

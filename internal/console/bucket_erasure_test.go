@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
@@ -14,7 +14,7 @@ func TestCreateCodedBucket(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const path = "/buckets/new"
 		admin := newManualCluster(t, 3).console(t, "*=rw,admin")
-		if err := manage.SetDefaultErasure(t.Context(), admin.client, "2+1", nil, manage.GroupOptions{AcceptLowerRedundancy: true}); err != nil {
+		if err := bucketlayout.SetDefaultErasure(t.Context(), admin.client, "2+1", nil, bucketlayout.GroupOptions{AcceptLowerRedundancy: true}); err != nil {
 			t.Fatal(err)
 		}
 		admin.get(t, path).want(t, http.StatusOK, `value="2&#43;1"`)

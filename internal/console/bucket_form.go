@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 )
 
 // bucketSetting is a setting of a bucket, and the form fields that edit it.

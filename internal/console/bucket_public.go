@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 )
 
 // publicFolder describes a folder that a statement of the bucket's policy makes public, or could make public.

@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/accesslog"
-	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/throttle"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // shownSetting is the result of reading a setting. Value has no meaning unless Err is nil.

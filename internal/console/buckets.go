@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
+	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/buckets/lifecycle"
 	"github.com/foci-store/foci/internal/s3/accesslog"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/lifecycle"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // Buckets manages buckets and their settings. The nodes require the admin right for this work, whereas S3 lets users

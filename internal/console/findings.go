@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
-	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // A network probe makes every node dial every other node, so it runs rarely: once per probeInterval,
@@ -25,12 +25,12 @@ const (
 
 // networkProbe is the result of probing all network paths.
 type networkProbe struct {
-	*checkup.Network
+	*doctor.Network
 	at time.Time
 	up []foci.NodeID // up lists the nodes that were up when the probe began.
 }
 
-func upNodes(nodes []inspect.NodeStatus) (up []foci.NodeID) {
+func upNodes(nodes []peer.NodeStatus) (up []foci.NodeID) {
 	for i := range nodes {
 		if nodes[i].Up {
 			up = append(up, nodes[i].ID)
@@ -47,7 +47,7 @@ type prober struct {
 }
 
 // due reports whether it is time for a probe.
-func (p *prober) due(now time.Time, nodes []inspect.NodeStatus) bool {
+func (p *prober) due(now time.Time, nodes []peer.NodeStatus) bool {
 	since := now.Sub(p.ended)
 	if since < time.Duration(len(nodes)*len(nodes))*probeRest {
 		return false
@@ -67,13 +67,13 @@ func (p *prober) poll(m *monitor) (*networkProbe, error) {
 func (m *monitor) probeNetwork(up []foci.NodeID) (*networkProbe, error) {
 	ctx, cancel := context.WithTimeout(m.ctx, probeTimeout)
 	defer cancel()
-	l, err := manage.Layout(ctx, m.client)
+	l, err := topology.Layout(ctx, m.client)
 	if err != nil {
 		return nil, err
 	}
-	reports, err := inspect.ProbePaths(ctx, m.client)
+	reports, err := peer.ProbePaths(ctx, m.client)
 	if err != nil {
 		return nil, err
 	}
-	return &networkProbe{Network: checkup.NetworkOf(m.client, l, reports), at: time.Now(), up: up}, nil
+	return &networkProbe{Network: doctor.NetworkOf(m.client, l, reports), at: time.Now(), up: up}, nil
 }

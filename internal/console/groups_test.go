@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -26,12 +26,12 @@ func TestGroupChange(t *testing.T) {
 		}
 		c := newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(2), Groups: 2, Change: func(_ int, cfg *node.Config) { cfg.FillRate = 1 }})
 		f := c.console(t, "*=rw,admin")
-		check(manage.ChangeGroups(t.Context(), f.client, "", []foci.Group{1}, manage.GroupOptions{AcceptLowerRedundancy: true}))
+		check(bucketlayout.ChangeGroups(t.Context(), f.client, "", []foci.Group{1}, bucketlayout.GroupOptions{AcceptLowerRedundancy: true}))
 		f.await(t, "/", "unused group", "foci layout groups 1,2 --wait")
 
 		// The copy of this object cannot finish at the configured rate.
 		check(f.client.Session(client.SessionOptions{}).Put(t.Context(), foci.Name{Bucket: "docs", Key: "large"}, bytes.NewReader(make([]byte, 9<<20)), 9<<20, client.PutOptions{}))
-		check(manage.ChangeGroups(t.Context(), f.client, "", []foci.Group{1, 2}, manage.GroupOptions{}))
+		check(bucketlayout.ChangeGroups(t.Context(), f.client, "", []foci.Group{1, 2}, bucketlayout.GroupOptions{}))
 		f.awaitWithout(t, "unused group", "/", "changing groups from 1 to 1,2")
 		f.get(t, "/buckets/settings?bucket=docs").want(t, http.StatusOK, "changing to 1,2")
 		f.await(t, "/nodes", "Changing the default groups from 1 to 1,2", "stage copy", "of this stage")

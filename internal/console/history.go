@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -77,7 +77,7 @@ type history struct {
 
 // add records the activity since the previous call. A node contributes only if it has kept running and
 // has the same backends, because its counters are not comparable otherwise.
-func (h *history) add(now time.Time, nodes []inspect.NodeStatus) {
+func (h *history) add(now time.Time, nodes []peer.NodeStatus) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !now.After(h.at) {

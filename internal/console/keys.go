@@ -10,9 +10,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/s3/delivery"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 var keySection = section{Name: "keys", Title: "Access keys", Path: "/keys", audience: people}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -63,7 +63,7 @@ func (s liveStream) until(t *testing.T, texts ...string) {
 // statusRequests returns how many status requests the nodes have served.
 func statusRequests(t *testing.T, c *client.Client) (n uint64) {
 	t.Helper()
-	all, err := inspect.Mesh(t.Context(), c)
+	all, err := peer.Mesh(t.Context(), c)
 	if err != nil || all[1].Is == nil {
 		t.Fatal(all, err)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/console/meshview"
 )
 
@@ -39,7 +39,7 @@ func (h *meshHandlers) poll(ctx context.Context) (*meshview.Graph, error) {
 	if h.last != nil && began.Before(h.last.NextPoll()) {
 		return h.last, nil
 	}
-	reports, nodes, err := pollMembers(ctx, h.monitor, h.client, inspect.Mesh, inspect.GuestMesh)
+	reports, nodes, err := pollMembers(ctx, h.monitor, h.client, peer.Mesh, peer.GuestMesh)
 	if err != nil {
 		return nil, err
 	}

@@ -8,11 +8,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/console/txnview"
-	"github.com/foci-store/foci/internal/manage"
-	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -26,13 +25,13 @@ type monitor struct {
 	running sync.WaitGroup
 	urgent  signal // urgent is notified when a node goes down or comes back.
 
-	nodes   *source[[]inspect.NodeStatus]
-	guests  *source[[]inspect.NodeStatus]
-	layout  *source[*manage.LayoutStatus]
-	events  *source[[]inspect.ProcessStatus[[]report.Event]]
+	nodes   *source[[]peer.NodeStatus]
+	guests  *source[[]peer.NodeStatus]
+	layout  *source[*topology.LayoutStatus]
+	events  *source[[]peer.ProcessStatus[[]report.Event]]
 	network *source[*networkProbe]
-	records *source[checkup.Records]
-	figures *source[checkup.Figures]
+	records *source[doctor.Records]
+	figures *source[doctor.Figures]
 	history history
 	// judged holds the most recent result of [monitor.judge].
 	judged atomic.Pointer[verdict]
@@ -41,11 +40,11 @@ type monitor struct {
 func newMonitor(c *client.Client, v *viewer) *monitor {
 	m := &monitor{client: c, viewer: v, peer: peer.Of(c)}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.nodes = &source[[]inspect.NodeStatus]{interval: 2 * watchInterval, wake: make(chan struct{}, 1)}
-	m.guests = newSource(m, 2*time.Second, partial(func(ctx context.Context) ([]inspect.NodeStatus, error) { return inspect.Guests(ctx, c) }))
-	m.layout = newSource(m, 2*time.Second, func(ctx context.Context) (*manage.LayoutStatus, error) { return manage.Layout(ctx, c) })
-	m.events = newSource(m, 3*time.Second, partial(func(ctx context.Context) ([]inspect.ProcessStatus[[]report.Event], error) {
-		return inspect.Events(ctx, c, nil)
+	m.nodes = &source[[]peer.NodeStatus]{interval: 2 * watchInterval, wake: make(chan struct{}, 1)}
+	m.guests = newSource(m, 2*time.Second, partial(func(ctx context.Context) ([]peer.NodeStatus, error) { return peer.Guests(ctx, c) }))
+	m.layout = newSource(m, 2*time.Second, func(ctx context.Context) (*topology.LayoutStatus, error) { return topology.Layout(ctx, c) })
+	m.events = newSource(m, 3*time.Second, partial(func(ctx context.Context) ([]peer.ProcessStatus[[]report.Event], error) {
+		return peer.Events(ctx, c, nil)
 	}))
 	m.records, m.figures = newSource(m, detailsInterval, m.pollRecords), newSource(m, detailsInterval, m.pollFigures)
 	var p prober
@@ -72,13 +71,13 @@ func (m *monitor) close() {
 }
 
 // reportsFunc requests a report from several processes.
-type reportsFunc[T any] func(context.Context, peer.Owner) ([]inspect.ProcessStatus[T], error)
+type reportsFunc[T any] func(context.Context, peer.Owner) ([]peer.ProcessStatus[T], error)
 
 // pollMembers requests a report from the nodes and from the node clients at the same time. It also
 // returns what the monitor knows about each node. A member that does not respond in time has a
 // report with an error. A node that was added to the layout a moment ago is left out.
-func pollMembers[T any](ctx context.Context, m *monitor, c *client.Client, ofNodes, ofGuests reportsFunc[T]) ([]inspect.ProcessStatus[T], map[foci.NodeID]inspect.NodeStatus, error) {
-	var guests []inspect.ProcessStatus[T]
+func pollMembers[T any](ctx context.Context, m *monitor, c *client.Client, ofNodes, ofGuests reportsFunc[T]) ([]peer.ProcessStatus[T], map[foci.NodeID]peer.NodeStatus, error) {
+	var guests []peer.ProcessStatus[T]
 	var asked sync.WaitGroup
 	asked.Go(func() { guests, _ = ofGuests(ctx, c) }) // The only error is the end of ctx.
 	asked.Go(func() { m.guests.get(ctx) })
@@ -91,11 +90,11 @@ func pollMembers[T any](ctx context.Context, m *monitor, c *client.Client, ofNod
 	if updated := m.nodes.updated.wait(); m.nodes.peek().Loading() {
 		pause(m.ctx, pollTimeout, updated)
 	}
-	known := map[foci.NodeID]inspect.NodeStatus{}
+	known := map[foci.NodeID]peer.NodeStatus{}
 	for _, n := range m.nodes.peek().Value {
 		known[n.ID] = n
 	}
-	var all []inspect.ProcessStatus[T]
+	var all []peer.ProcessStatus[T]
 	for _, r := range nodes {
 		if _, found := known[r.ID]; found || r.Self {
 			all = append(all, r)

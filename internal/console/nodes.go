@@ -13,9 +13,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
-	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -29,12 +28,12 @@ type nodeHandlers struct {
 	client  *client.Client
 	monitor *monitor
 
-	comparisons *source[[]inspect.ProcessStatus[[]report.ComparisonReport]]
+	comparisons *source[[]peer.ProcessStatus[[]report.ComparisonReport]]
 }
 
 func (h *nodeHandlers) route(rt *router) {
-	h.comparisons = newSource(h.monitor, 2*time.Second, partial(func(ctx context.Context) ([]inspect.ProcessStatus[[]report.ComparisonReport], error) {
-		return manage.Comparisons(ctx, h.client, false)
+	h.comparisons = newSource(h.monitor, 2*time.Second, partial(func(ctx context.Context) ([]peer.ProcessStatus[[]report.ComparisonReport], error) {
+		return topology.Comparisons(ctx, h.client, false)
 	}))
 	h.livePage(rt, "/nodes", "Nodes and layout", "nodes", func(ctx context.Context, _ url.Values) (any, error) { return h.cluster(ctx), nil })
 	h.livePage(rt, "/nodes/node", "Node", "node", h.node)
@@ -68,7 +67,7 @@ func (s healthState) Tone() string {
 		return "ok"
 	case "filling", "rebuilding", "copying", "merging":
 		return "info"
-	case "read only", "not voting", "not ready", manage.BackendVacant:
+	case "read only", "not voting", "not ready", topology.BackendVacant:
 		return "warn"
 	}
 	return "bad"
@@ -76,7 +75,7 @@ func (s healthState) Tone() string {
 
 // nodeRow describes a node of the layout.
 type nodeRow struct {
-	inspect.NodeStatus
+	peer.NodeStatus
 	State    healthState
 	Keeper   string // Keeper is the state of the node's keeper, or empty if the node is not a keeper.
 	Leaving  bool
@@ -86,10 +85,10 @@ type nodeRow struct {
 
 // diskRow describes a disk. Its group is 0 if the disk is placed automatically.
 type diskRow struct {
-	manage.LayoutBackend
+	topology.LayoutBackend
 	State  healthState
 	Report *report.BackendReport // Report is nil if the node does not report on the backend.
-	Fill   checkup.Fill
+	Fill   doctor.Fill
 }
 
 // Path returns the directory of the backend, or "" if it is unknown.
@@ -100,10 +99,10 @@ func (d diskRow) Path() string {
 	return d.Dir
 }
 
-func newNodeRow(n *inspect.NodeStatus, l *manage.LayoutStatus, disks []topology.BackendStatus, fills map[foci.BackendID]checkup.Fill) nodeRow {
+func newNodeRow(n *peer.NodeStatus, l *topology.LayoutStatus, disks []topology.BackendStatus, fills map[foci.BackendID]doctor.Fill) nodeRow {
 	row := nodeRow{NodeStatus: *n, State: healthState(topology.NodeState(n))}
-	row.Leaving = slices.ContainsFunc(l.Nodes, func(m manage.LayoutNode) bool { return m.ID == n.ID && m.Leaving })
-	if i := slices.IndexFunc(l.Keepers, func(k manage.KeeperStatus) bool { return k.ID == n.ID }); i >= 0 {
+	row.Leaving = slices.ContainsFunc(l.Nodes, func(m topology.LayoutNode) bool { return m.ID == n.ID && m.Leaving })
+	if i := slices.IndexFunc(l.Keepers, func(k topology.KeeperStatus) bool { return k.ID == n.ID }); i >= 0 {
 		row.Keeper = topology.KeeperState(&l.Keepers[i])
 	}
 	for i := range disks {
@@ -120,11 +119,11 @@ func newNodeRow(n *inspect.NodeStatus, l *manage.LayoutStatus, disks []topology.
 // clusterView is the data of the list of nodes.
 type clusterView struct {
 	Loading bool
-	Layout  *manage.LayoutStatus // Layout is empty until a node has sent the layout.
+	Layout  *topology.LayoutStatus // Layout is empty until a node has sent the layout.
 	// Frozen says why the layout cannot change, or is nil.
 	Frozen error
 	Nodes  []nodeRow
-	Guests []inspect.NodeStatus
+	Guests []peer.NodeStatus
 	Moves  []moveRow
 
 	NodesUp, Disks, DisksUp, KeepersUp, Groups int
@@ -144,7 +143,7 @@ func (h *nodeHandlers) cluster(ctx context.Context) *clusterView {
 		v.Guests = topology.PresentGuests(v.Guests)
 	}
 	if v.Layout == nil {
-		v.Layout = new(manage.LayoutStatus)
+		v.Layout = new(topology.LayoutStatus)
 	} else if v.Frozen == nil {
 		v.Frozen = topology.CheckKeepers(v.Layout)
 		if v.Frozen != nil && v.Layout.Automatic {
@@ -153,7 +152,7 @@ func (h *nodeHandlers) cluster(ctx context.Context) *clusterView {
 	}
 	disks := topology.DisksOf(v.Layout, nodes.Value)
 	byDisk := topology.ByDisk(v.Layout.Automatic, nodes.Value)
-	fills := checkup.Fills(topology.ReportsByID(byDisk))
+	fills := doctor.Fills(topology.ReportsByID(byDisk))
 	for _, n := range byDisk {
 		row := newNodeRow(&n, v.Layout, disks, fills)
 		row.Problems = v.verdict.findingsOf(n.Name)
@@ -162,7 +161,7 @@ func (h *nodeHandlers) cluster(ctx context.Context) *clusterView {
 			v.NodesUp++
 		}
 		for _, d := range row.Disks {
-			if d.Healing != manage.BackendVacant {
+			if d.Healing != topology.BackendVacant {
 				v.Disks++
 			}
 			if d.Report != nil {
@@ -183,7 +182,7 @@ func (h *nodeHandlers) cluster(ctx context.Context) *clusterView {
 }
 
 // Changes returns the running changes of groups and conversions of a manual cluster.
-func (v *clusterView) Changes() []manage.GroupChange {
+func (v *clusterView) Changes() []bucketlayout.GroupChange {
 	if v.Layout.Automatic {
 		return nil
 	}
@@ -191,15 +190,15 @@ func (v *clusterView) Changes() []manage.GroupChange {
 }
 
 // Conversions returns the changes of the redundancy in an automatic cluster, with the figures of foci status.
-func (v *clusterView) Conversions() []checkup.Repair {
+func (v *clusterView) Conversions() []doctor.Repair {
 	if !v.Layout.Automatic || v.verdict == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(v.verdict.Repairs), func(r checkup.Repair) bool { return r.Kind != "conversion" && r.Kind != "groups" })
+	return slices.DeleteFunc(slices.Clone(v.verdict.Repairs), func(r doctor.Repair) bool { return r.Kind != "conversion" && r.Kind != "groups" })
 }
 
 // layoutGroups returns the groups that have a backend, in order.
-func layoutGroups(l *manage.LayoutStatus) []foci.Group {
+func layoutGroups(l *topology.LayoutStatus) []foci.Group {
 	groups := map[foci.Group]bool{}
 	for _, b := range l.Backends {
 		groups[b.Group] = true
@@ -241,7 +240,7 @@ type eventRow struct {
 }
 
 // latestEvents returns the newest events that match, newest first.
-func latestEvents(all []inspect.ProcessStatus[[]report.Event], limit int, match func(node string, e *report.Event) bool) (rows []eventRow) {
+func latestEvents(all []peer.ProcessStatus[[]report.Event], limit int, match func(node string, e *report.Event) bool) (rows []eventRow) {
 	for _, p := range all {
 		if p.Is == nil {
 			continue
@@ -264,13 +263,13 @@ type eventsView struct {
 	Events   []eventRow
 	Cut      bool // Cut reports whether older events are omitted.
 	Silent   []silentNode
-	History  []manage.LayoutEvent // History lists the layout changes, newest first.
+	History  []topology.LayoutEvent // History lists the layout changes, newest first.
 }
 
 // silentNode is a node that did not send a report.
 type silentNode struct{ Name, Error string }
 
-func silentNodes[T any](all []inspect.ProcessStatus[T]) (silent []silentNode) {
+func silentNodes[T any](all []peer.ProcessStatus[T]) (silent []silentNode) {
 	for _, p := range all {
 		if p.Is == nil {
 			silent = append(silent, silentNode{p.Name, cmp.Or(p.Error, "no response")})

@@ -13,10 +13,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -107,7 +105,7 @@ func (f changeForm) disk() (d topology.Disk, err error) {
 }
 
 // request builds the change for the layout l, and binds it to the epoch of l.
-func (f changeForm) request(ctx context.Context, cl *client.Client, l *manage.LayoutStatus) (q *topology.Request, err error) {
+func (f changeForm) request(ctx context.Context, cl *client.Client, l *topology.LayoutStatus) (q *topology.Request, err error) {
 	disk, err := f.disk()
 	if err != nil {
 		return nil, err
@@ -132,7 +130,7 @@ func (f changeForm) request(ctx context.Context, cl *client.Client, l *manage.La
 }
 
 // subject names the node or disk that the change concerns.
-func (f changeForm) subject(l *manage.LayoutStatus) string {
+func (f changeForm) subject(l *topology.LayoutStatus) string {
 	switch f.Op {
 	case opAddNode:
 		if f.Name != "" {
@@ -155,12 +153,12 @@ func (f changeForm) subject(l *manage.LayoutStatus) string {
 type changeView struct {
 	changeTexts
 	Form    changeForm
-	Layout  *manage.LayoutStatus
+	Layout  *topology.LayoutStatus
 	Groups  []foci.Group
-	Waiting []inspect.NodeStatus // Waiting lists the members that can be added.
-	Stale   bool                 // Stale reports whether an attempt to apply an earlier preview was refused.
-	Refusal error                // Refusal says why the change is not possible, or is nil.
-	Plan    *planView            // Plan is nil until the form is complete and the change is possible.
+	Waiting []peer.NodeStatus // Waiting lists the members that can be added.
+	Stale   bool              // Stale reports whether an attempt to apply an earlier preview was refused.
+	Refusal error             // Refusal says why the change is not possible, or is nil.
+	Plan    *planView         // Plan is nil until the form is complete and the change is possible.
 }
 
 // withoutResponder removes the responding node's name from an error if the change itself is at fault. Readers would
@@ -193,11 +191,11 @@ type planView struct {
 }
 
 type transferRow struct {
-	manage.Transfer
+	topology.Transfer
 	Source, Destination string
 }
 
-func newPlanView(l *manage.LayoutStatus, q *topology.Request, plan *manage.LayoutPlan) *planView {
+func newPlanView(l *topology.LayoutStatus, q *topology.Request, plan *topology.LayoutPlan) *planView {
 	v := &planView{Removes: q.Warning != "", Duration: topology.EstimateDuration(l, plan)}
 	v.Impact, v.Warnings, v.Risky = plan.Impact, topology.ImpactWarnings(plan.Impact), topology.NeedsConfirmation(plan.Impact)
 	if v.Impact != nil && v.Impact.Planned != nil {
@@ -207,7 +205,7 @@ func newPlanView(l *manage.LayoutStatus, q *topology.Request, plan *manage.Layou
 	v.NewGroup = len(q.AddBackends) > 0 && !slices.Contains(layoutGroups(l), q.AddBackends[0].Group)
 	for _, t := range plan.Transfers {
 		row := transferRow{t, topology.BackendName(l, t.From), topology.BackendName(l, t.To)}
-		if len(q.AddBackends) > 0 && !slices.ContainsFunc(l.Backends, func(b manage.LayoutBackend) bool { return b.ID == t.To }) {
+		if len(q.AddBackends) > 0 && !slices.ContainsFunc(l.Backends, func(b topology.LayoutBackend) bool { return b.ID == t.To }) {
 			row.Destination = "the new disk" // The disk gets its ID when the change is applied.
 		}
 		v.Transfers, v.Objects, v.Bytes = append(v.Transfers, row), v.Objects+t.Objects, v.Bytes+t.Bytes
@@ -221,7 +219,7 @@ func (h *layoutHandlers) preview(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	l, err := manage.Layout(ctx, h.client)
+	l, err := topology.Layout(ctx, h.client)
 	if err != nil {
 		return err
 	}
@@ -237,11 +235,11 @@ func (h *layoutHandlers) preview(w http.ResponseWriter, r *http.Request) error {
 }
 
 // waiting returns the running data nodes that are not in the layout.
-func (h *layoutHandlers) waiting(ctx context.Context) []inspect.NodeStatus {
+func (h *layoutHandlers) waiting(ctx context.Context) []peer.NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	guests, _ := inspect.Guests(ctx, h.client) // After a timeout, the guests that did not respond are listed as down.
-	return slices.DeleteFunc(guests, func(n inspect.NodeStatus) bool { return !n.Up || n.Role != foci.RoleData })
+	guests, _ := peer.Guests(ctx, h.client) // After a timeout, the guests that did not respond are listed as down.
+	return slices.DeleteFunc(guests, func(n peer.NodeStatus) bool { return !n.Up || n.Role != foci.RoleData })
 }
 
 // plan asks the cluster for the effects of the change, and sets v.Plan.
@@ -250,7 +248,7 @@ func (h *layoutHandlers) plan(ctx context.Context, v *changeView) error {
 	if err != nil {
 		return err
 	}
-	plan, err := manage.PlanLayout(ctx, h.client, &q.LayoutChange)
+	plan, err := topology.PlanLayout(ctx, h.client, &q.LayoutChange)
 	if err != nil {
 		return withoutResponder(peer.Of(h.client).Layout(), err)
 	}
@@ -274,7 +272,7 @@ func (h *layoutHandlers) apply(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return invalidf("the form does not include the layout epoch of a preview; preview the change first")
 	}
-	l, err := manage.Layout(ctx, h.client)
+	l, err := topology.Layout(ctx, h.client)
 	if err != nil {
 		return err
 	}
@@ -296,7 +294,7 @@ func (h *layoutHandlers) apply(w http.ResponseWriter, r *http.Request) error {
 	// The form has this field only if its preview warned of lower redundancy. If the change lowers the redundancy
 	// although the preview did not warn, the nodes refuse the change.
 	q.AcceptLower = l.Automatic && r.PostForm.Get("lower") == "yes"
-	_, err = manage.ChangeLayout(ctx, h.client, &q.LayoutChange)
+	_, err = topology.ChangeLayout(ctx, h.client, &q.LayoutChange)
 	switch {
 	case err != nil && foci.KindOf(err) == foci.PreconditionFailed:
 		return previewAgain()

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -17,7 +17,7 @@ func TestNodePageShowsHealing(t *testing.T) {
 		c := newManualCluster(t, 4) // The nodes n1 and n4 share group 1.
 		f, id := c.console(t, "*=rw,admin"), c.Layout.Nodes[3].ID
 		admin, page := f.client, "/nodes/node?id="+id.String()
-		if err := manage.StartMaintenance(t.Context(), admin, time.Hour, manage.MaintenanceOptions{Node: id}); err != nil {
+		if err := topology.StartMaintenance(t.Context(), admin, time.Hour, topology.MaintenanceOptions{Node: id}); err != nil {
 			t.Fatal(err)
 		}
 		f.await(t, page, "Maintenance")
@@ -25,10 +25,10 @@ func TestNodePageShowsHealing(t *testing.T) {
 		if err := c.Stop(3); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := manage.SetHealing(t.Context(), admin, manage.HealingChange{NodeDelay: new(layout.MinHealingDelay), Margin: new(1)}); err != nil {
+		if _, err := topology.SetHealing(t.Context(), admin, topology.HealingChange{NodeDelay: new(layout.MinHealingDelay), Margin: new(1)}); err != nil {
 			t.Fatal(err)
 		}
-		if err := manage.EndMaintenance(t.Context(), admin, manage.MaintenanceOptions{}); err != nil {
+		if err := topology.EndMaintenance(t.Context(), admin, topology.MaintenanceOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		f.awaitWithout(t, "Maintenance<", page, "Vacant", "Healing has moved its data", "op=remove-disk")

@@ -9,8 +9,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -31,7 +30,7 @@ func (m moveRow) Progress() float64 { return min(float64(m.Objects)/float64(m.To
 // moveRows estimates the size of each transfer. The estimate is based on the backends that receive no data, preferably
 // those in the target's group. If the group's disk is down or lost, only the other groups can supply an estimate. In an
 // automatic cluster, the transfers to one disk share a row, whose group is 0.
-func moveRows(l *manage.LayoutStatus, nodes []inspect.NodeStatus) (rows []moveRow) {
+func moveRows(l *topology.LayoutStatus, nodes []peer.NodeStatus) (rows []moveRow) {
 	const anyGroup = 0
 	objects, shares := map[foci.Group]float64{}, map[foci.Group]float64{}
 	reports, disks, rowOf := topology.ReportsByID(nodes), topology.DiskIDs(l), map[foci.BackendID]int{}
@@ -134,7 +133,7 @@ func (h *nodeHandlers) repair(ctx context.Context, _ url.Values) (any, error) {
 func (h *nodeHandlers) startRepair(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), pollTimeout) // A hung node must not hold up the page.
 	defer cancel()
-	all, _ := manage.Comparisons(ctx, h.client, true) // A timeout is also reported for each node that it affects.
+	all, _ := topology.Comparisons(ctx, h.client, true) // A timeout is also reported for each node that it affects.
 	silent := silentNodes(all)
 	if len(silent) > 0 && len(silent) == len(all) {
 		return foci.Errorf(foci.Unreachable, "no node confirmed the start of the repair: node %s: %s", silent[0].Name, silent[0].Error)

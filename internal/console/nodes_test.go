@@ -11,10 +11,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -25,10 +25,10 @@ import (
 )
 
 // settledLayout waits until no objects move, and the layout has the given numbers of nodes and disks.
-func settledLayout(t *testing.T, f *fixture, nodes, disks int) (l *manage.LayoutStatus) {
+func settledLayout(t *testing.T, f *fixture, nodes, disks int) (l *topology.LayoutStatus) {
 	t.Helper()
 	testwait.Until(t, patience, "the layout settles", func() (err error) {
-		if l, err = manage.Layout(t.Context(), f.client); err == nil && (len(l.Moves) > 0 || len(l.Nodes) != nodes || len(l.Backends) != disks) {
+		if l, err = topology.Layout(t.Context(), f.client); err == nil && (len(l.Moves) > 0 || len(l.Nodes) != nodes || len(l.Backends) != disks) {
 			err = fmt.Errorf("%d moves, %d nodes and %d disks, want 0, %d and %d", len(l.Moves), len(l.Nodes), len(l.Backends), nodes, disks)
 		}
 		return err
@@ -207,8 +207,8 @@ func TestNodePages(t *testing.T) {
 }
 
 func TestMoveProgress(t *testing.T) {
-	l := &manage.LayoutStatus{
-		Backends: []manage.LayoutBackend{{Group: 1, Share: 1}, {Group: 1}, {Group: 2, Share: 1}, {Group: 3, Share: 1}},
+	l := &topology.LayoutStatus{
+		Backends: []topology.LayoutBackend{{Group: 1, Share: 1}, {Group: 1}, {Group: 2, Share: 1}, {Group: 3, Share: 1}},
 		Moves:    []report.MoveReport{{Backend: foci.BackendID{2}, Group: 1, Share: 0.5, Objects: 100}, {Group: 3, Share: 1, Objects: 2500}},
 	}
 	n := new(report.NodeReport)
@@ -216,7 +216,7 @@ func TestMoveProgress(t *testing.T) {
 		l.Backends[i].ID[0] = byte(i + 1)
 		n.Backends = append(n.Backends, report.BackendReport{ID: l.Backends[i].ID, Objects: objects})
 	}
-	rows := moveRows(l, []inspect.NodeStatus{{Node: n}})
+	rows := moveRows(l, []peer.NodeStatus{{Node: n}})
 	if m := rows[0]; m.Total != 500 || m.Progress() != 0.2 {
 		t.Errorf("a move within a group: %v of %d, want 0.2 of 500", m.Progress(), m.Total)
 	}

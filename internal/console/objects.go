@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 )
 
 // bucketSection has the list of buckets, their settings and the object browser. These pages pass object keys only
@@ -50,7 +50,7 @@ type listedBucket struct {
 	Usage      client.Usage
 	OldBytes   int64 // OldBytes is the size of the old versions, if the viewer may see it.
 	Public     bool
-	Redundancy *manage.Redundancy // Redundancy is nil if it is not known, or if the bucket is empty.
+	Redundancy *bucketlayout.Redundancy // Redundancy is nil if it is not known, or if the bucket is empty.
 }
 
 // impatient returns a session whose timeout is shorter than usageTimeout, so that a slow backend does not fail the page's request.
@@ -120,10 +120,10 @@ func (h *bucketListHandlers) addFigures(ctx context.Context, s *client.Session, 
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
 	var usages map[string]client.Usage
-	var redundancies map[string]manage.Redundancy
+	var redundancies map[string]bucketlayout.Redundancy
 	var reading sync.WaitGroup
 	if !h.viewer.restricted() {
-		reading.Go(func() { redundancies, _ = manage.RedundanciesOf(ctx, impatient(s.Client()), counted...) }) // The page shows dashes if this fails.
+		reading.Go(func() { redundancies, _ = bucketlayout.RedundanciesOf(ctx, impatient(s.Client()), counted...) }) // The page shows dashes if this fails.
 	}
 	usages, page.UsageErr = s.UsagesOf(ctx, counted...)
 	reading.Wait()

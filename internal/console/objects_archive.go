@@ -12,8 +12,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // A ZIP file ends with a directory of its entries, which the writer keeps in memory. These limits bound that memory.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 )
 
@@ -14,7 +14,7 @@ import (
 type setupStep struct{ Title, Why, Path string }
 
 // setupSteps returns the missing parts of the setup. It omits a part whose state is unknown.
-func (o *overview) setupSteps(records *checkup.Records) (steps []setupStep) {
+func (o *overview) setupSteps(records *doctor.Records) (steps []setupStep) {
 	if o.LacksBackup() {
 		steps = append(steps, setupStep{"Schedule a backup", "Several disks do not protect against fire, theft or a mistaken deletion.", backupFormPath})
 	}
@@ -30,9 +30,9 @@ func (o *overview) LacksBackup() bool {
 }
 
 // Disks returns the disks of a single server, sorted by path. It returns nil for a cluster of several nodes.
-func (o *overview) Disks() []checkup.Disk {
+func (o *overview) Disks() []doctor.MachineDisk {
 	if s := o.Summary; s.IsOneServer() && s.Nodes.Up == 1 && len(s.Machines) == 1 {
-		return slices.SortedStableFunc(slices.Values(s.Machines[0].Disks), func(a, b checkup.Disk) int { return strings.Compare(a.Dir, b.Dir) })
+		return slices.SortedStableFunc(slices.Values(s.Machines[0].Disks), func(a, b doctor.MachineDisk) int { return strings.Compare(a.Dir, b.Dir) })
 	}
 	return nil
 }

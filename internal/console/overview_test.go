@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -95,7 +95,7 @@ func TestDisksThatRefuseWritesDoNotCount(t *testing.T) {
 		"merging":       {Backends: []report.BackendReport{{ID: id}}, Moves: []report.MoveReport{{Backend: id, Merging: true}}},
 	} {
 		var g groupState
-		if g.add(&inspect.NodeStatus{Up: true, Node: &report}, id, true); g.Backends != 1 || (g.Writable == 1) != (name == "healthy") {
+		if g.add(&peer.NodeStatus{Up: true, Node: &report}, id, true); g.Backends != 1 || (g.Writable == 1) != (name == "healthy") {
 			t.Errorf("%s: %d of %d backends are writable", name, g.Writable, g.Backends)
 		}
 	}
@@ -105,7 +105,7 @@ func TestGroupsShowNodesAsTheNodesPageDoes(t *testing.T) {
 	t.Parallel()
 	for tone, report := range map[string]*report.NodeReport{"ok": {}, "info": {Moves: []report.MoveReport{{}}}, "warn": {NotVoting: "clock"}, "bad": {DirHung: "hung"}} {
 		var g groupState
-		if g.add(&inspect.NodeStatus{Up: true, Node: report}, foci.BackendID{1}, true); g.Nodes[0].Tone != tone {
+		if g.add(&peer.NodeStatus{Up: true, Node: report}, foci.BackendID{1}, true); g.Nodes[0].Tone != tone {
 			t.Errorf("%+v, want the tone %s", g.Nodes[0], tone)
 		}
 	}
@@ -114,17 +114,17 @@ func TestGroupsShowNodesAsTheNodesPageDoes(t *testing.T) {
 func TestLateTimeoutDoesNotReplaceANewerReport(t *testing.T) {
 	t.Parallel()
 	w := nodeWatch{known: map[foci.NodeID]watched{}}
-	w.record(3, inspect.NodeStatus{Up: true})
-	if w.record(1, inspect.NodeStatus{}) || !w.known[foci.NodeID{}].status.Up {
+	w.record(3, peer.NodeStatus{Up: true})
+	if w.record(1, peer.NodeStatus{}) || !w.known[foci.NodeID{}].status.Up {
 		t.Error("the timeout of an earlier round marked the node as down")
 	}
-	if !w.record(4, inspect.NodeStatus{}) || w.known[foci.NodeID{}].status.Lost.IsZero() {
+	if !w.record(4, peer.NodeStatus{}) || w.known[foci.NodeID{}].status.Lost.IsZero() {
 		t.Error("the node was not marked as lost")
 	}
 }
 
-func nodeThatServed(requests uint64, incarnation foci.Incarnation) []inspect.NodeStatus {
-	return []inspect.NodeStatus{{Up: true, Node: &report.NodeReport{
+func nodeThatServed(requests uint64, incarnation foci.Incarnation) []peer.NodeStatus {
+	return []peer.NodeStatus{{Up: true, Node: &report.NodeReport{
 		Incarnation: incarnation,
 		Traffic:     report.TrafficTotals{Requests: requests},
 		Served:      []report.ServedClass{{Class: foci.Reg, Done: 7 * requests}}, // Replica requests are not the users' traffic.
@@ -156,7 +156,7 @@ func TestHistoryIsBoundedAndKeepsItsTotals(t *testing.T) {
 func TestRestartsCauseNoSpikes(t *testing.T) {
 	t.Parallel()
 	var h history
-	for i, nodes := range [][]inspect.NodeStatus{nodeThatServed(10, 1), nodeThatServed(900, 2), {{}}, nodeThatServed(2000, 2)} {
+	for i, nodes := range [][]peer.NodeStatus{nodeThatServed(10, 1), nodeThatServed(900, 2), {{}}, nodeThatServed(2000, 2)} {
 		h.add(time.Unix(int64(1e9+10*i), 0), nodes)
 	}
 	for _, s := range h.all() {
@@ -168,7 +168,7 @@ func TestRestartsCauseNoSpikes(t *testing.T) {
 
 func TestFlappingNodesDoNotCauseConstantProbes(t *testing.T) {
 	t.Parallel()
-	now, nodes := time.Now(), make([]inspect.NodeStatus, 30)
+	now, nodes := time.Now(), make([]peer.NodeStatus, 30)
 	p := prober{last: &networkProbe{up: []foci.NodeID{{1}}}, ended: now}
 	if !new(prober).due(now, nodes) || p.due(now.Add(time.Minute), nodes) || !p.due(now.Add(90*time.Second), nodes) {
 		t.Error("want a first probe at once, and the probe after a change only after the pause")
@@ -182,7 +182,7 @@ func BenchmarkOverview(b *testing.B) {
 	f := newBenchCluster(b, 30).console(b, "*=rw,admin")
 	testwait.Until(b, patience, "the nodes to finish connecting", func() error {
 		began := time.Now()
-		all, err := inspect.Mesh(b.Context(), f.client)
+		all, err := peer.Mesh(b.Context(), f.client)
 		for _, p := range all {
 			if p.Is == nil || slices.ContainsFunc(p.Is.Links, func(l report.LinkStatus) bool { return !l.Up }) {
 				return fmt.Errorf("%s lacks links after %v: %s", p.Name, time.Since(began), p.Error)

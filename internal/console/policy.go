@@ -10,10 +10,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/access"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // policy gives handlers their access to objects. A handler describes its work as an S3 request, and gets a session only

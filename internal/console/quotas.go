@@ -9,10 +9,10 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/objectlock"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/access"
 )
@@ -38,7 +38,7 @@ func (h *quotaHandlers) route(rt *router) {
 func (p *policy) visiblePrefixes(ctx context.Context, after string, limit int) (prefixes []string) {
 	v := visitOf(ctx)
 	seesAll := p.viewer.isAdmin() || v == nil && p.viewer.rights.Allows(rights.Write, "")
-	for _, q := range manage.PrefixQuotas(p.own.Client()) {
+	for _, q := range bucketlayout.PrefixQuotas(p.own.Client()) {
 		if len(prefixes) == limit {
 			break
 		}
@@ -51,7 +51,7 @@ func (p *policy) visiblePrefixes(ctx context.Context, after string, limit int) (
 
 // quotaPage is one page of quotas, with an administrator's form.
 type quotaPage struct {
-	Quotas []manage.PrefixUsage
+	Quotas []bucketlayout.PrefixUsage
 	Next   string
 	Form   quotaForm
 	Err    error // Err is the reason why the submitted form was refused, or nil.
@@ -84,7 +84,7 @@ func quotaFormOf(l *layout.Layout, prefix string) quotaForm {
 func maxRetentionText(days int64) string { return objectlock.Maximum(days).String() }
 
 // options validates the form.
-func (f *quotaForm) options() (o manage.PrefixQuotaOptions, _ error) {
+func (f *quotaForm) options() (o bucketlayout.PrefixQuotaOptions, _ error) {
 	var size display.Size
 	if err := size.Set(cmp.Or(spaceBeforeUnit.ReplaceAllString(f.Bytes, "$1"), "0")); err != nil {
 		return o, inField("bytes", invalidf("size limit: %v", err))
@@ -133,7 +133,7 @@ func (h *quotaHandlers) render(w http.ResponseWriter, r *http.Request, page *quo
 		s, err = h.policy.grant(ctx, onBucket("CreateBucket", prefixes[0]+"aa"))
 	}
 	if len(prefixes) > 0 && err == nil {
-		page.Quotas, err = manage.PrefixUsages(ctx, s, prefixes...)
+		page.Quotas, err = bucketlayout.PrefixUsages(ctx, s, prefixes...)
 	}
 	if err != nil {
 		return err
@@ -170,7 +170,7 @@ func (h *quotaHandlers) save(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	if err := manage.SetPrefixQuota(r.Context(), cl, f.Prefix, o); err != nil {
+	if err := bucketlayout.SetPrefixQuota(r.Context(), cl, f.Prefix, o); err != nil {
 		return h.render(w, r, &quotaPage{Form: f, Err: inFieldIfTaken("prefix", err)})
 	}
 	return h.ui.redirect(w, r, quotasPath, "Saved the quota of the prefix "+f.Prefix+".")
@@ -187,7 +187,7 @@ func (h *quotaHandlers) remove(w http.ResponseWriter, r *http.Request) error {
 	}); !ok {
 		return err
 	}
-	if err := manage.RemovePrefixQuota(r.Context(), h.client, prefix, "foci console: remove the quota of prefix "+prefix); err != nil {
+	if err := bucketlayout.RemovePrefixQuota(r.Context(), h.client, prefix, "foci console: remove the quota of prefix "+prefix); err != nil {
 		return err
 	}
 	return h.ui.redirect(w, r, quotasPath, "Removed the quota of the prefix "+prefix+".")

@@ -14,7 +14,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/console/txnview"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -56,7 +56,7 @@ func (h *transactionHandlers) route(rt *router) {
 
 func (h *transactionHandlers) poll(ctx context.Context) (*txnview.Summary, error) {
 	began := time.Now()
-	reports, _, err := pollMembers(ctx, h.monitor, h.client, inspect.Txns, inspect.GuestTxns)
+	reports, _, err := pollMembers(ctx, h.monitor, h.client, peer.Txns, peer.GuestTxns)
 	if err != nil {
 		return nil, err
 	}
@@ -115,9 +115,9 @@ func (h *transactionHandlers) renderTrace(w http.ResponseWriter, r *http.Request
 	var guestSteps []report.TraceStep
 	var guestErr error
 	var asked sync.WaitGroup
-	asked.Go(func() { guestSteps, guestErr = inspect.GuestTrace(ctx, h.client, id) })
+	asked.Go(func() { guestSteps, guestErr = peer.GuestTrace(ctx, h.client, id) })
 	asked.Go(func() { h.monitor.guests.get(ctx) })
-	steps, err := inspect.Trace(ctx, h.client, id)
+	steps, err := peer.Trace(ctx, h.client, id)
 	asked.Wait()
 	steps = append(steps, guestSteps...)
 	names := h.monitor.memberNames()

@@ -10,16 +10,16 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/memory"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/s3/accesslog"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3op"
 	"github.com/foci-store/foci/internal/s3/throttle"
 	"github.com/foci-store/foci/internal/s3/traffic"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3op"
 )
 
 // Meter applies the limits on rates and memory to the content that a console moves, and adds each transfer to its bucket's access log.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // Each form of a user's page changes one setting, so no form can drop a restriction that it does not show.

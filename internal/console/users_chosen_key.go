@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // chosenKeyForm holds the fields with which an administrator gives a user an existing key pair. It omits the

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // userGroupHandlers serves the pages that manage user groups.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 func testUserGroups(t *testing.T, f *fixture) {

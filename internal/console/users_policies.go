@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // identityPolicyHandlers serves the pages that manage identity policies.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/identity/openid"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/remote/openid"
-	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // providerHandlers serves the pages that manage OpenID providers, their rules and their blocks. The pages never contact

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/identity/openid"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/remote/openid"
-	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // roleHandlers serves the pages that manage roles.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
@@ -23,7 +22,7 @@ const (
 
 // verdict is the result of foci status and foci doctor, made from the monitor's readings. It is immutable.
 type verdict struct {
-	*checkup.Summary
+	*doctor.Summary
 	At       time.Time
 	Probed   time.Time // Probed is when the network was probed. It is zero if no current probe exists.
 	Unprobed string    // Unprobed says why the network is not probed, or is empty.
@@ -32,7 +31,7 @@ type verdict struct {
 	// Measuring reports that the capacity has not been read yet.
 	Measuring bool
 
-	seen *checkup.Observation
+	seen *doctor.Observation
 }
 
 // judge returns a new verdict, or nil if no node has been asked yet. The sizes and rates are expensive to poll and do
@@ -55,7 +54,7 @@ func (m *monitor) judge(ctx context.Context, withFigures bool) *verdict {
 		figures = current(m.figures.get(ctx))
 	}
 	v := &verdict{At: time.Now(), Measuring: figures.Loading(), Checking: records.Loading()}
-	v.seen = &checkup.Observation{Time: v.At, Snapshot: m.peer.Layout(), Nodes: nodes.Value, Records: records.Value, Figures: figures.Value}
+	v.seen = &doctor.Observation{Time: v.At, Snapshot: m.peer.Layout(), Nodes: nodes.Value, Records: records.Value, Figures: figures.Value}
 	switch up := upNodes(nodes.Value); {
 	case mayObserve != nil:
 		v.Unprobed, v.seen.LayoutErr = "Checking the network and the layout changes needs the right to read all buckets.", mayObserve
@@ -66,7 +65,7 @@ func (m *monitor) judge(ctx context.Context, withFigures bool) *verdict {
 	}
 	d := v.seen.Diagnose()
 	v.Summary = v.seen.Summarize(&d)
-	v.Checking = v.Checking && v.Health == checkup.Warning && len(v.Findings) == 0 && v.Disks.Up == v.Disks.Total
+	v.Checking = v.Checking && v.Health == doctor.HealthWarning && len(v.Findings) == 0 && v.Disks.Up == v.Disks.Total
 	if !m.viewer.isAdmin() {
 		v.HideClusterFindings()
 	}
@@ -104,14 +103,14 @@ func (m *monitor) verdict(ctx context.Context) *verdict {
 
 // Tone returns the style of the cluster's health.
 func (v *verdict) Tone() string {
-	return map[checkup.Health]string{checkup.OK: "ok", checkup.Warning: "warn", checkup.Critical: "bad"}[v.Health]
+	return map[doctor.Health]string{doctor.HealthOK: "ok", doctor.HealthWarning: "warn", doctor.HealthCritical: "bad"}[v.Health]
 }
 
 // Problems counts the findings, including those that the viewer does not see.
 func (v *verdict) Problems() int { return len(v.Findings) + v.Hidden }
 
 // HiddenText explains why the viewer does not see some findings.
-func (v *verdict) HiddenText() string { return checkup.HiddenText(v.Hidden) }
+func (v *verdict) HiddenText() string { return doctor.HiddenText(v.Hidden) }
 
 // Label returns the text of the header's badge.
 func (v *verdict) Label() string {
@@ -120,13 +119,13 @@ func (v *verdict) Label() string {
 		return "No node responds"
 	case nodes.Up < nodes.Total:
 		return fmt.Sprintf("%d of %d nodes up", nodes.Up, nodes.Total)
-	case v.Health == checkup.Critical:
+	case v.Health == doctor.HealthCritical:
 		return "Requests fail"
 	case disks.Up < disks.Total:
 		return fmt.Sprintf("%d of %d disks in service", disks.Up, disks.Total)
 	case v.Problems() > 0:
 		return display.Plural(v.Problems(), "problem")
-	case v.Health != checkup.OK:
+	case v.Health != doctor.HealthOK:
 		return "Needs attention"
 	case v.IsOneServer():
 		return display.Plural(disks.Total, "disk") + " in service"
@@ -142,16 +141,16 @@ func (v *verdict) findingsOf(node string) []doctor.Finding {
 	return slices.DeleteFunc(slices.Clone(v.Findings), func(f doctor.Finding) bool { return f.Subject.Node != node })
 }
 
-func (m *monitor) pollRecords(ctx context.Context) (checkup.Records, error) {
+func (m *monitor) pollRecords(ctx context.Context) (doctor.Records, error) {
 	updated := m.nodes.updated.wait()
 	if m.nodes.get(ctx).Loading() { // The check of the secrets needs the nodes' keys.
 		pause(ctx, pollTimeout, updated)
 	}
-	return checkup.ReadRecords(ctx, m.client, m.peer.Layout(), m.nodes.peek().Value), nil
+	return doctor.ReadRecords(ctx, m.client, m.peer.Layout(), m.nodes.peek().Value), nil
 }
 
-func (m *monitor) pollFigures(ctx context.Context) (checkup.Figures, error) {
-	f := checkup.ReadFigures(ctx, m.client, bucketInDefaultGroups(m.peer.Layout(), m.viewer.rights))
-	f.Rates = checkup.MeasureRates(ctx, m.client, m.nodes.get(ctx).Value)
+func (m *monitor) pollFigures(ctx context.Context) (doctor.Figures, error) {
+	f := doctor.ReadFigures(ctx, m.client, bucketInDefaultGroups(m.peer.Layout(), m.viewer.rights))
+	f.Rates = doctor.MeasureRates(ctx, m.client, m.nodes.get(ctx).Value)
 	return f, nil
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 const (
@@ -27,7 +27,7 @@ type nodeWatch struct {
 
 // watched is the latest status of a node.
 type watched struct {
-	status inspect.NodeStatus
+	status peer.NodeStatus
 	round  int       // round is the number of the round that produced status.
 	seen   time.Time // seen is when the node last responded, or zero.
 }
@@ -47,7 +47,7 @@ func (w *nodeWatch) poll(round int) {
 	ctx, cancel := context.WithTimeout(w.ctx, pollTimeout)
 	defer cancel()
 	var epoch foci.Epoch
-	for n := range inspect.NodeStates(ctx, w.client) {
+	for n := range peer.NodeStates(ctx, w.client) {
 		if w.ctx.Err() != nil {
 			return
 		}
@@ -72,7 +72,7 @@ func (w *nodeWatch) poll(round int) {
 
 // record stores a node's status, unless a later round has already done so. It reports whether the node
 // has gone down or come back.
-func (w *nodeWatch) record(round int, n inspect.NodeStatus) (changed bool) {
+func (w *nodeWatch) record(round int, n peer.NodeStatus) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	last, known := w.known[n.ID]
@@ -90,11 +90,11 @@ func (w *nodeWatch) record(round int, n inspect.NodeStatus) (changed bool) {
 
 // publish passes the status of the layout's nodes to the pages, and forgets removed nodes. A new node is
 // omitted until it has responded or timed out.
-func (w *nodeWatch) publish() []inspect.NodeStatus {
+func (w *nodeWatch) publish() []peer.NodeStatus {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l := w.peer.Layout()
-	all := make([]inspect.NodeStatus, 0, len(l.Nodes))
+	all := make([]peer.NodeStatus, 0, len(l.Nodes))
 	for i := range l.Nodes {
 		if n, ok := w.known[l.Nodes[i].ID]; ok {
 			all = append(all, n.status)

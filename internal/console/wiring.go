@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/fsexport"
-	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/identity/openid"
 	"github.com/foci-store/foci/internal/s3/accesslog"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/limit"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -81,7 +81,7 @@ func TestTargetOfCanceledMoveDropsItsCopies(t *testing.T) {
 		for i := range 48 {
 			c.put(moving(fmt.Sprint("object", i)), 10, client.PutOptions{})
 		}
-		c.change(&manage.LayoutChange{AddBackends: []manage.NewBackend{{Node: c.Layout.Nodes[1].ID, Group: 2}}})
+		c.change(&topology.LayoutChange{AddBackends: []topology.NewBackend{{Node: c.Layout.Nodes[1].ID, Group: 2}}})
 		target := c.Layout.Backends[1]
 		awaitObjects := func(what string, done func(surplus int) bool) {
 			t.Helper()

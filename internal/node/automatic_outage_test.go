@@ -9,9 +9,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -64,14 +65,14 @@ func TestDeadMachineIsRebuiltOnDisksAddedLater(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const limit = 256 << 20
 		c, ctx := startRegrouped(t, [][]int64{{limit}, {limit}, {limit}, {}, {}}), t.Context()
-		_, err := manage.SetHealing(ctx, c.client, manage.HealingChange{NodeDelay: new(5 * time.Second), DiskDelay: new(5 * time.Second)})
+		_, err := topology.SetHealing(ctx, c.client, topology.HealingChange{NodeDelay: new(5 * time.Second), DiskDelay: new(5 * time.Second)})
 		c.check(err)
 		c.check(c.Stop(2))
 		nodes := c.Layout.Nodes
-		_, err = manage.ChangeLayout(ctx, c.client, &manage.LayoutChange{AddBackends: []manage.NewBackend{{Node: nodes[3].ID, Limit: limit}, {Node: nodes[4].ID, Limit: limit}}})
+		_, err = topology.ChangeLayout(ctx, c.client, &topology.LayoutChange{AddBackends: []topology.NewBackend{{Node: nodes[3].ID, Limit: limit}, {Node: nodes[4].ID, Limit: limit}}})
 		c.check(err)
 		testwait.Until(t, 2*time.Minute, "the rebuild", func() error {
-			h, err := manage.Healing(ctx, c.client)
+			h, err := topology.Healing(ctx, c.client)
 			if err != nil || !c.Nodes[0].Layout().IsVacated(nodes[2].ID) || h.Placement == nil || !h.Placement.Final {
 				return fmt.Errorf("healing reports %+v: %w", h, err)
 			}
@@ -104,7 +105,7 @@ func TestDefaultCodeAppliesWhileANodeIsDown(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c, ctx := startRegrouped(t, slices.Repeat([][]int64{{256 << 20}}, 4)), t.Context()
-		c.check(manage.SetDefaultErasure(ctx, c.client, "2+2", nil, manage.GroupOptions{}))
+		c.check(bucketlayout.SetDefaultErasure(ctx, c.client, "2+2", nil, bucketlayout.GroupOptions{}))
 		c.awaitSweep()
 		c.stopOwner(4)
 		c.check(c.client.CreateBucket(ctx, "coded", client.BucketOptions{}))
@@ -124,7 +125,7 @@ func TestCreationNamesTheNodeThatHasNotSwept(t *testing.T) {
 		c.check(c.client.CreateBucket(ctx, "first", client.BucketOptions{Replicas: 1}))
 		c.awaitSweep()
 		name := c.stopOwner(3)
-		_, err := manage.SetReplicas(ctx, c.client, "docs", 2, manage.GroupOptions{AcceptLowerRedundancy: true})
+		_, err := bucketlayout.SetReplicas(ctx, c.client, "docs", 2, bucketlayout.GroupOptions{AcceptLowerRedundancy: true})
 		c.check(err)
 		c.check(c.client.CreateBucket(ctx, "replicated", client.BucketOptions{}))
 		err = c.client.CreateBucket(ctx, "second", client.BucketOptions{Replicas: 1})

@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -129,7 +129,7 @@ func TestBadSectorWithoutAnotherGroup(t *testing.T) {
 			t.Fatal("the backend is in quorum although a record is lost")
 		}
 		testwait.Until(t, regroupPatience, "the refill begins", func() error {
-			_, err := manage.ChangeLayout(t.Context(), c.client, &manage.LayoutChange{Refill: id, AcceptLoss: true})
+			_, err := topology.ChangeLayout(t.Context(), c.client, &topology.LayoutChange{Refill: id, AcceptLoss: true})
 			return err
 		})
 		c.awaitMerge(0)

@@ -13,8 +13,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -128,7 +129,7 @@ func (c *codedCluster) convert(code string, groups ...foci.Group) {
 	c.t.Helper()
 	var p *report.GroupPlan
 	testwait.Until(c.t, regroupPatience, "the conversion begins", func() (err error) {
-		p, err = manage.SetErasure(c.t.Context(), c.client, "moving", code, groups, manage.GroupOptions{AcceptLowerRedundancy: true})
+		p, err = bucketlayout.SetErasure(c.t.Context(), c.client, "moving", code, groups, bucketlayout.GroupOptions{AcceptLowerRedundancy: true})
 		return err
 	})
 	c.finish(p)
@@ -157,11 +158,11 @@ func (c *codedCluster) without(f func(), nodes ...int) {
 }
 
 // change applies a change of the layout, and waits until its moves have finished.
-func (c *codedCluster) change(ch *manage.LayoutChange) {
+func (c *codedCluster) change(ch *topology.LayoutChange) {
 	c.t.Helper()
-	var p *manage.LayoutPlan
+	var p *topology.LayoutPlan
 	testwait.Until(c.t, regroupPatience, "the layout changes", func() (err error) {
-		p, err = manage.ChangeLayout(c.t.Context(), c.client, ch)
+		p, err = topology.ChangeLayout(c.t.Context(), c.client, ch)
 		return err
 	})
 	testwait.True(c.t, regroupPatience, "the moves finish", func() bool {

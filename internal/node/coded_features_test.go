@@ -11,7 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -132,7 +132,7 @@ func TestFeaturesSurviveConversions(t *testing.T) {
 			c.verifyRanges()
 			c.changeCodedRecords("old/")
 		}, 0, 3)
-		c.must(manage.Comparisons(ctx, c.client, true))
+		c.must(topology.Comparisons(ctx, c.client, true))
 		c.awaitForm(record.FormShard, sixGroups...)
 		convert(record.FormFull, client.ErasureOff, 2, 4, 6)
 	})
@@ -171,7 +171,7 @@ func TestCodedWritesWithAFullDisk(t *testing.T) {
 		c.without(c.verify, 0)
 		c.full[1].Store(false)
 		c.without(func() {}, 1)
-		c.must(manage.Comparisons(t.Context(), c.client, true))
+		c.must(topology.Comparisons(t.Context(), c.client, true))
 		c.awaitForm(record.FormShard, sixGroups...)
 		c.without(c.verify, 0, 2)
 	})

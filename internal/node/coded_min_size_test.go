@@ -14,7 +14,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -34,8 +35,8 @@ func (c *codedCluster) resize(minSize int64) {
 	c.t.Helper()
 	var p *report.GroupPlan
 	testwait.Until(c.t, regroupPatience, "the conversion begins", func() (err error) {
-		o := manage.GroupOptions{ErasureMinSize: minSize, AcceptLowerRedundancy: true}
-		p, err = manage.SetErasure(c.t.Context(), c.client, "moving", "4+2", sixGroups, o)
+		o := bucketlayout.GroupOptions{ErasureMinSize: minSize, AcceptLowerRedundancy: true}
+		p, err = bucketlayout.SetErasure(c.t.Context(), c.client, "moving", "4+2", sixGroups, o)
 		return err
 	})
 	c.finish(p)
@@ -102,7 +103,7 @@ func TestSmallObjectsConvert(t *testing.T) {
 			c.must(nil, err)
 			c.want[storedVersion{held.name, r.VersionID}] = want
 		}, 0, 3)
-		c.must(manage.Comparisons(ctx, c.client, true))
+		c.must(topology.Comparisons(ctx, c.client, true))
 		c.awaitForm(record.FormShard, sixGroups...)
 
 		c.resize(record.MinCoded)

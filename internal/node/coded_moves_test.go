@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -65,13 +65,13 @@ func TestShardsMove(t *testing.T) {
 		c := startCodedCluster(t, coded42())
 		c.putSeveral()
 		c.plant(shardsOfNewChunk()[:2])
-		c.change(&manage.LayoutChange{AddBackends: []manage.NewBackend{{Node: c.Layout.Nodes[0].ID, Group: 1}}})
-		c.change(&manage.LayoutChange{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})
+		c.change(&topology.LayoutChange{AddBackends: []topology.NewBackend{{Node: c.Layout.Nodes[0].ID, Group: 1}}})
+		c.change(&topology.LayoutChange{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})
 		c.without(c.verify, 1, 2)
 
-		c.change(&manage.LayoutChange{AddBackends: []manage.NewBackend{{Node: c.Layout.Nodes[4].ID, Group: 4}}})
+		c.change(&topology.LayoutChange{AddBackends: []topology.NewBackend{{Node: c.Layout.Nodes[4].ID, Group: 4}}})
 		c.must(nil, c.Stop(3))
-		c.change(&manage.LayoutChange{LostNodes: []foci.NodeID{c.Layout.Nodes[3].ID}})
+		c.change(&topology.LayoutChange{LostNodes: []foci.NodeID{c.Layout.Nodes[3].ID}})
 		testwait.Until(t, regroupPatience, "the lost shards are rebuilt", func() error {
 			if counts, err := c.forms(4); err != nil || counts[record.FormShard] != len(c.want) {
 				return fmt.Errorf("group 4 has the forms %v (%w)", counts, err)
@@ -91,8 +91,8 @@ func TestUndecodableChunkDoesNotBlockAMove(t *testing.T) {
 		shards := shardsOfNewChunk()[:4]
 		shards[1] = shards[1].InForm(shards[1].Shard, make([]byte, shards[1].Length))
 		c.plant(shards)
-		c.change(&manage.LayoutChange{AddBackends: []manage.NewBackend{{Node: c.Layout.Nodes[4].ID, Group: 5}}})
-		c.change(&manage.LayoutChange{Remove: []foci.BackendID{c.Layout.Backends[4].ID}})
+		c.change(&topology.LayoutChange{AddBackends: []topology.NewBackend{{Node: c.Layout.Nodes[4].ID, Group: 5}}})
+		c.change(&topology.LayoutChange{Remove: []foci.BackendID{c.Layout.Backends[4].ID}})
 		if counts, err := c.forms(5); err != nil || counts[record.FormUnwritten] != 1 {
 			t.Errorf("group 5 has the forms %v (%v), want one unwritten stub", counts, err)
 		}

@@ -12,7 +12,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -89,7 +90,7 @@ func TestDamagedVersionDoesNotStopGrowth(t *testing.T) {
 		c.finish(c.begin(2, 3))
 		c.verify()
 		c.wantCorrupt([]foci.Name{name})
-		all, err := manage.Scrubs(t.Context(), c.client, false)
+		all, err := topology.Scrubs(t.Context(), c.client, false)
 		c.must(nil, err)
 		named := 0
 		for _, n := range all {
@@ -135,7 +136,7 @@ func TestDamagedObjectsDoNotStopGrowth(t *testing.T) {
 		}
 		c.verify()
 		testwait.Until(t, regroupPatience, "the damage in the overwritten objects raises no alarm", func() error {
-			if _, err := manage.Comparisons(t.Context(), c.client, true); err != nil {
+			if _, err := topology.Comparisons(t.Context(), c.client, true); err != nil {
 				return err
 			}
 			for i := 1; i < len(c.Nodes); i++ {
@@ -233,9 +234,9 @@ func TestSupersededAppendsDoNotWaitForShrinking(t *testing.T) {
 				c.must(c.session.Append(t.Context(), moving("log"), bytes.NewReader(randomBytes(size)), int64(size)))
 			}
 		}, 5)
-		c.must(manage.Comparisons(t.Context(), c.client, true))
+		c.must(topology.Comparisons(t.Context(), c.client, true))
 		testwait.Until(t, regroupPatience, "the bucket reports no conversion", func() error {
-			if change := manage.BucketGroupChange(t.Context(), c.client, "moving"); change != nil {
+			if change := bucketlayout.BucketGroupChange(t.Context(), c.client, "moving"); change != nil {
 				return fmt.Errorf("%+v", *change)
 			}
 			return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/share"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -143,7 +143,7 @@ func (c *movingCluster) awaitUnconfirmed(want int) {
 	c.t.Helper()
 	testwait.Until(c.t, regroupPatience, "the backend reports its objects in doubt", func() error {
 		if got := c.Nodes[0].Status().Backends[0].Unconfirmed; got != want {
-			_, err := manage.Comparisons(c.t.Context(), c.client, true)
+			_, err := topology.Comparisons(c.t.Context(), c.client, true)
 			return errors.Join(fmt.Errorf("%d objects are unconfirmed, want %d", got, want), err)
 		}
 		return nil

@@ -10,11 +10,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -90,8 +90,8 @@ func (c *hangingCluster) list(level foci.Level) error {
 func (c *hangingCluster) awaitEvent(what string) {
 	c.t.Helper()
 	testwait.True(c.t, hungPatience, "the event "+what, func() bool {
-		all, err := inspect.Events(c.t.Context(), c.client, nil)
-		return err == nil && slices.ContainsFunc(all, func(p inspect.ProcessStatus[[]report.Event]) bool {
+		all, err := peer.Events(c.t.Context(), c.client, nil)
+		return err == nil && slices.ContainsFunc(all, func(p peer.ProcessStatus[[]report.Event]) bool {
 			return p.Is != nil && slices.ContainsFunc(*p.Is, func(e report.Event) bool { return strings.Contains(e.What, what) })
 		})
 	})
@@ -160,7 +160,7 @@ func TestHungKeeperLeaderIsReplaced(t *testing.T) {
 		c := startHangingCluster(t, hungAfter)
 		leader := -1
 		testwait.True(t, hungPatience, "the keepers have a leader", func() bool {
-			l, err := manage.Layout(t.Context(), c.client)
+			l, err := topology.Layout(t.Context(), c.client)
 			for i := 0; err == nil && i < len(l.Keepers); i++ {
 				if k := &l.Keepers[i]; k.Leader {
 					leader = slices.IndexFunc(c.Nodes, func(n *node.Node) bool { return n.Status().Name == k.Name })

@@ -15,8 +15,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -86,7 +86,7 @@ func TestLostObjectDoesNotKeepANodeUnready(t *testing.T) {
 		}
 		for _, i := range lost {
 			testwait.Until(t, regroupPatience, "the loss is accepted", func() error {
-				_, err := manage.ChangeLayout(t.Context(), c.client, &manage.LayoutChange{Refill: c.Layout.Backends[i].ID, AcceptLoss: true})
+				_, err := topology.ChangeLayout(t.Context(), c.client, &topology.LayoutChange{Refill: c.Layout.Backends[i].ID, AcceptLoss: true})
 				return err
 			})
 		}

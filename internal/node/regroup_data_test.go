@@ -15,9 +15,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -127,7 +128,7 @@ func (c *movingCluster) put(n foci.Name, size int, o client.PutOptions) storedVe
 func (c *movingCluster) begin(groups ...foci.Group) (p *report.GroupPlan) {
 	c.t.Helper()
 	testwait.Until(c.t, regroupPatience, "the change begins", func() (err error) {
-		p, err = manage.ChangeGroups(c.t.Context(), c.client, "moving", groups, manage.GroupOptions{AcceptLowerRedundancy: true})
+		p, err = bucketlayout.ChangeGroups(c.t.Context(), c.client, "moving", groups, bucketlayout.GroupOptions{AcceptLowerRedundancy: true})
 		return err
 	})
 	return p
@@ -137,8 +138,8 @@ func (c *movingCluster) finish(p *report.GroupPlan) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), regroupPatience)
 	defer cancel()
-	if err := manage.WaitForGroups(ctx, c.client, p, func(*manage.GroupChange, error) {}); err != nil {
-		c.t.Fatalf("%v: %+v", err, manage.BucketGroupChange(c.t.Context(), c.client, "moving"))
+	if err := bucketlayout.WaitForGroups(ctx, c.client, p, func(*bucketlayout.GroupChange, error) {}); err != nil {
+		c.t.Fatalf("%v: %+v", err, bucketlayout.BucketGroupChange(c.t.Context(), c.client, "moving"))
 	}
 }
 
@@ -227,7 +228,7 @@ func TestVersionsMoveBesideANewBackend(t *testing.T) {
 			delete(c.want, v)
 		}
 		p := c.begin(2)
-		c.must(manage.ChangeLayout(ctx, c.client, &manage.LayoutChange{AddBackends: []manage.NewBackend{
+		c.must(topology.ChangeLayout(ctx, c.client, &topology.LayoutChange{AddBackends: []topology.NewBackend{
 			{Node: c.Layout.Nodes[0].ID, Group: 1}, {Node: c.Layout.Nodes[1].ID, Group: 2},
 		}}))
 		c.finish(p)
@@ -249,7 +250,7 @@ func TestRemovedObjectStaysRemovedWhenAGroupReturns(t *testing.T) {
 		testwait.True(t, regroupPatience, "the first node knows the new groups", func() bool { return !c.Nodes[0].Layout().Retains(3, "moving") })
 		c.must(nil, c.StoreAt(ctx, n, record.OpRemove, old.Next(), ""))
 		testwait.Until(t, regroupPatience, "the tombstone is destroyed", func() error {
-			_, _ = manage.Compactions(ctx, c.client, true) // The request fails on the stopped node.
+			_, _ = topology.Compactions(ctx, c.client, true) // The request fails on the stopped node.
 			state, err := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID).ReplicaState(foci.ObjectID(n))
 			if err == nil && !state.Newest.IsZero() {
 				err = fmt.Errorf("the backend has %d records", c.Nodes[0].Status().Backends[0].Records)

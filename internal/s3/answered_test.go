@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

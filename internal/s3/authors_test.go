@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/accesslog"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

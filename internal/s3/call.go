@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/base/sharelink"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3op"
 	"github.com/foci-store/foci/internal/s3/sts"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3op"
 )
 
 // ServeHTTP implements http.Handler.

@@ -14,10 +14,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
-	"github.com/foci-store/foci/internal/s3/checksum"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3proto/checksum"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcontent"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -357,12 +357,12 @@ func (m *compressionModel) convert() {
 		code = "2+1"
 	}
 	for _, bucket := range []string{m.compressed.name, m.plain.name} {
-		plan, err := manage.SetErasure(m.t.Context(), conn, bucket, code, nil, manage.GroupOptions{AcceptLowerRedundancy: true})
+		plan, err := bucketlayout.SetErasure(m.t.Context(), conn, bucket, code, nil, bucketlayout.GroupOptions{AcceptLowerRedundancy: true})
 		m.check(err)
 		if bucket == m.compressed.name {
 			m.read(sourceKey) // The conversion may still be running.
 		}
-		m.check(manage.WaitForGroups(m.t.Context(), conn, plan, nil))
+		m.check(bucketlayout.WaitForGroups(m.t.Context(), conn, plan, nil))
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // errControl refuses every call of the S3 Control API. Terraform's AWS provider tries that API first for a bucket's

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/s3proto/s3op"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

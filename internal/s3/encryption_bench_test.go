@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 )
 
 // BenchmarkEncryption compares SSE-S3 and SSE-C with plain puts and gets. It reports the plain rate, and

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/ssec"
+	"github.com/foci-store/foci/internal/s3proto/ssec"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

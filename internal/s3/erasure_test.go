@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -23,7 +23,7 @@ func TestCreateBucketAppliesDefaultErasure(t *testing.T) {
 		d.want(d.do("DELETE", "/reused/key", ""), 204, "")
 		d.want(d.do("DELETE", "/reused", ""), 204, "")
 
-		d.check(manage.SetDefaultErasure(t.Context(), cl, "2+1", nil, manage.GroupOptions{AcceptLowerRedundancy: true}))
+		d.check(bucketlayout.SetDefaultErasure(t.Context(), cl, "2+1", nil, bucketlayout.GroupOptions{AcceptLowerRedundancy: true}))
 		d.bucket("plain")
 		d.bucket("reused")
 		d.lockedBucket("locked")
@@ -53,7 +53,7 @@ func TestCreateBucketAppliesDefaultErasure(t *testing.T) {
 		creating.Wait()
 
 		d.do("PUT", "/before", "") // Creating an existing bucket again must not convert it.
-		d.check(manage.SetDefaultErasure(t.Context(), cl, client.ErasureOff, nil, manage.GroupOptions{}))
+		d.check(bucketlayout.SetDefaultErasure(t.Context(), cl, client.ErasureOff, nil, bucketlayout.GroupOptions{}))
 		d.bucket("after")
 		for _, name := range []string{"before", "after"} {
 			if b := cl.Bucket(name); b.Erasure != nil {

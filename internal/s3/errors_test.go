@@ -3,8 +3,8 @@ package s3
 import (
 	"testing"
 
-	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/request"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
-	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 )
 
 // BenchmarkExportGet gets the same content as an object and as a file. The gets alternate, so that the machine's load

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/request"
+	"github.com/foci-store/foci/internal/s3proto/checksum"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )

@@ -1,10 +1,10 @@
 package s3
 
 import (
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/buckets"
-	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/multipart"
 	"github.com/foci-store/foci/internal/s3/objects"
 	"github.com/foci-store/foci/internal/s3/objlock"

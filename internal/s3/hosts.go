@@ -10,8 +10,8 @@ import (
 	"golang.org/x/net/publicsuffix"
 
 	"github.com/foci-store/foci/internal/base/sitehost"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3op"
 )
 
 // minHostBucket is the length of the shortest bucket name that SDKs put into a host name. The host s3.NAME therefore names no bucket.

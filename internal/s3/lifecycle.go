@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/foci-store/foci/internal/buckets/lifecycle"
+	"github.com/foci-store/foci/internal/buckets/restoring"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/s3/lifecycle"
-	"github.com/foci-store/foci/internal/s3/restoring"
 )
 
 // The records of a multipart upload are removed after expireAfter. By then its parts are unusable,

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/lifecycle"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/buckets/lifecycle"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // runRulesAsPreviewed is like runRulesAfter, and checks that the run deletes exactly what a preview of

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

@@ -10,12 +10,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/accesslog"
-	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -298,7 +298,7 @@ func TestLogsInACodedTarget(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		d := newDoorOn(t, startCluster(t, 3)).quiet()
 		d.bucket("source")
-		d.check(manage.SetDefaultErasure(t.Context(), d.s.s.Client(), "2+1", nil, manage.GroupOptions{AcceptLowerRedundancy: true}))
+		d.check(bucketlayout.SetDefaultErasure(t.Context(), d.s.s.Client(), "2+1", nil, bucketlayout.GroupOptions{AcceptLowerRedundancy: true}))
 		d.bucket("coded")
 		d.want(d.with(d.pair).putLogging("source", loggingXML("coded", "")), 200, "")
 		d.wantOutcome("source", "delivered")

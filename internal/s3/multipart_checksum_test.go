@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/s3/checksum"
+	"github.com/foci-store/foci/internal/s3proto/checksum"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

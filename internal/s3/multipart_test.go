@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/s3xml"
-	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/buckets/upload"
+	"github.com/foci-store/foci/internal/s3proto/checksum"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

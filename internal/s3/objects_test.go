@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/checksum"
+	"github.com/foci-store/foci/internal/s3proto/checksum"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

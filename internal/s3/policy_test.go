@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/checksum"
+	"github.com/foci-store/foci/internal/s3proto/checksum"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

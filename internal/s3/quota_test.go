@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
@@ -20,7 +20,7 @@ func TestQuotaOnFourDisks(t *testing.T) {
 		d.bucket("own")
 		d.bucket("acme-files")
 		d.check(admin.SetBucket(t.Context(), "own", client.BucketSettings{Quota: &client.Quota{Bytes: 1000}}))
-		d.check(manage.SetPrefixQuota(t.Context(), admin, "acme-", manage.PrefixQuotaOptions{Bytes: new(int64(1000))}))
+		d.check(bucketlayout.SetPrefixQuota(t.Context(), admin, "acme-", bucketlayout.PrefixQuotaOptions{Bytes: new(int64(1000))}))
 		for _, bucket := range []string{"/own/", "/acme-files/"} {
 			var stored []string
 			for i := 0; i < len(stored)+3; i++ {

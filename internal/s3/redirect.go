@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // redirectBrowser sends a person who has opened the gateway's address in a browser to the console, and reports whether

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/s3/access"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/s3/accesslog"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/s3/throttle"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 )
 
 // BenchmarkSessions compares the rates of small requests with temporary credentials and with a permanent key. Batches

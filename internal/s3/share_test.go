@@ -16,9 +16,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/sharelink"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/auth"
 )

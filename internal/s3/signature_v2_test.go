@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/s3proto/checksum"
+	"github.com/foci-store/foci/internal/s3proto/s3op"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

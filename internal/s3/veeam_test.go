@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
@@ -38,13 +38,13 @@ func TestVeeamReadsCapacity(t *testing.T) {
 		}
 		for _, step := range []struct{ own, prefix, capacity int64 }{{0, 5 << 30, 5<<30 - 100}, {1000, 2000, 1000}, {1000, 500, 400}, {50, 500, 50}} {
 			d.check(admin.SetBucket(t.Context(), "acme-veeam", client.BucketSettings{Quota: &client.Quota{Bytes: step.own}}))
-			d.check(manage.SetPrefixQuota(t.Context(), admin, "acme-", manage.PrefixQuotaOptions{Bytes: &step.prefix}))
+			d.check(bucketlayout.SetPrefixQuota(t.Context(), admin, "acme-", bucketlayout.PrefixQuotaOptions{Bytes: &step.prefix}))
 			if got, want := read(tenant, "acme-veeam"), (report{step.capacity, max(step.capacity-100, 0), 100}); got != want {
 				t.Errorf("with the quotas %+v, the bucket reports %+v, want %+v", step, got, want)
 			}
 		}
 
-		d.check(manage.RemovePrefixQuota(t.Context(), admin, "acme-", ""))
+		d.check(bucketlayout.RemovePrefixQuota(t.Context(), admin, "acme-", ""))
 		capacity := "/acme-other" + folder + "capacity.xml"
 		stranger.want(stranger.do("GET", capacity, ""), 403, "AccessDenied")
 		d.want(d.do("PUT", "/acme-other?policy", publicPolicy("acme-other")), 204, "")

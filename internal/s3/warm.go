@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/foci-store/foci/internal/base/ttlcache"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/ttlcache"
 )
 
 // A request needs several cached records, such as its user and the bucket's policy. Between distant sites, each expired

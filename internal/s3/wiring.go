@@ -3,12 +3,12 @@ package s3
 import (
 	"sync"
 
+	"github.com/foci-store/foci/internal/buckets/notification"
 	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/buckets"
 	"github.com/foci-store/foci/internal/s3/lookup"
 	"github.com/foci-store/foci/internal/s3/multipart"
-	"github.com/foci-store/foci/internal/s3/notification"
 	"github.com/foci-store/foci/internal/s3/objects"
 	"github.com/foci-store/foci/internal/s3/objlock"
 	"github.com/foci-store/foci/internal/s3/objwrite"

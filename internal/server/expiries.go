@@ -8,9 +8,9 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/identity/openid"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/remote/destination"
-	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
@@ -18,7 +17,7 @@ func (m *instrumentedNode) Findings(ctx context.Context) (map[string]int, error)
 	if l := m.Layout(); l == nil || !slices.Contains(l.KeeperIDs(), m.ID()) {
 		return nil, nil
 	}
-	o, err := checkup.Observe(ctx, client.Hosted(m.Peer()), checkup.Options{Wait: findingsWait})
+	o, err := doctor.Observe(ctx, client.Hosted(m.Peer()), doctor.Options{Wait: findingsWait})
 	if err != nil {
 		return map[string]int{"unchecked": 1}, nil // Without a metric value, no alert would report the failed check.
 	}
@@ -27,7 +26,7 @@ func (m *instrumentedNode) Findings(ctx context.Context) (map[string]int, error)
 	for _, f := range d.Findings {
 		counts[string(f.Kind)]++
 	}
-	if o.Summarize(&d).Health == checkup.Critical {
+	if o.Summarize(&d).Health == doctor.HealthCritical {
 		counts[string(doctor.Outage)] = 1
 	}
 	return counts, nil

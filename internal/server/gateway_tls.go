@@ -17,8 +17,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/base/wait"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/server/s3ca"
 	"github.com/foci-store/foci/internal/server/settings"
@@ -250,7 +250,7 @@ func (g *gatewayTLS) retiredKeys(ctx context.Context, a *layout.Authority, seali
 	g.pruned = time.Now()
 	own := client.Hosted(g.node.Peer())
 	defer own.Close() // The node's peer stays open.
-	for n := range inspect.NodeStates(ctx, own) {
+	for n := range peer.NodeStates(ctx, own) {
 		if n.Node != nil {
 			for _, public := range n.Node.SealingKeys {
 				delete(foreign, string(public))

@@ -20,7 +20,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/authtest"
 	"github.com/foci-store/foci/internal/testing/s3fault"
@@ -97,7 +97,7 @@ func startCluster(t *testing.T, nodes int, key auth.Key, changes ...func(*node.C
 	must(t, err)
 	t.Cleanup(func() { _ = c.conn.Close() })
 	if process.Compressed() {
-		must(t, manage.SetDefaultCompression(t.Context(), c.conn, client.CompressionAll, "FOCI_COMPRESS is set"))
+		must(t, bucketlayout.SetDefaultCompression(t.Context(), c.conn, client.CompressionAll, "FOCI_COMPRESS is set"))
 	}
 	c.session = c.conn.Session(client.SessionOptions{})
 	return c

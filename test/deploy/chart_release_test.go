@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // chartRelease is the Helm release foci, as the Kubernetes API shows it.
@@ -84,22 +84,22 @@ func (r *chartRelease) keys() map[string]string {
 // fociCommand runs a foci command against a release.
 type fociCommand func(args ...string) (string, error)
 
-func showLayout(foci fociCommand) (*manage.LayoutStatus, error) {
+func showLayout(foci fociCommand) (*topology.LayoutStatus, error) {
 	out, err := foci("layout", "show", "--json")
 	if err != nil {
 		return nil, err
 	}
-	l := new(manage.LayoutStatus)
+	l := new(topology.LayoutStatus)
 	return l, json.Unmarshal([]byte(out), l)
 }
 
 // settledLayout returns the layout, or an error while data has to move or a keeper has not joined.
-func settledLayout(foci fociCommand) (*manage.LayoutStatus, error) {
+func settledLayout(foci fociCommand) (*topology.LayoutStatus, error) {
 	l, err := showLayout(foci)
 	if err != nil {
 		return nil, err
 	}
-	joined := len(l.Keepers) == len(l.DefaultGroups) && !slices.ContainsFunc(l.Keepers, func(k manage.KeeperStatus) bool { return !k.Joined })
+	joined := len(l.Keepers) == len(l.DefaultGroups) && !slices.ContainsFunc(l.Keepers, func(k topology.KeeperStatus) bool { return !k.Joined })
 	if len(l.Moves) > 0 || l.GroupChange != nil || !joined {
 		return nil, fmt.Errorf("the layout has the moves %+v, the change %+v and the keepers %+v", l.Moves, l.GroupChange, l.Keepers)
 	}
@@ -107,7 +107,7 @@ func settledLayout(foci fociCommand) (*manage.LayoutStatus, error) {
 		return l, nil
 	}
 	out, err := foci("layout", "placement", "--json")
-	var state struct{ Progress manage.PlacementProgress }
+	var state struct{ Progress topology.PlacementProgress }
 	if err == nil {
 		err = json.Unmarshal([]byte(out), &state)
 	}
@@ -137,7 +137,7 @@ func layoutIs(foci fociCommand, want string) error {
 	}
 	var backends []string
 	for _, b := range l.Disks() {
-		if l.Automatic && !slices.ContainsFunc(l.Backends, func(part manage.LayoutBackend) bool { return part.Disk == b.ID && part.Share > 0 }) {
+		if l.Automatic && !slices.ContainsFunc(l.Backends, func(part topology.LayoutBackend) bool { return part.Disk == b.ID && part.Share > 0 }) {
 			return fmt.Errorf("a disk of %s stores nothing", b.Name)
 		}
 		backends = append(backends, fmt.Sprintf(" %s:%d", b.Name, b.Group))

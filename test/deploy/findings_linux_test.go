@@ -10,18 +10,17 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/base/release"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
 // These tests cover the findings that only a real process can provoke.
 
 // awaitSummary runs foci status in an environment until done accepts the result.
-func awaitSummary(t *testing.T, env []string, what string, done func(*checkup.Summary) bool) {
+func awaitSummary(t *testing.T, env []string, what string, done func(*doctor.Summary) bool) {
 	t.Helper()
 	until(t, what, func() error {
 		out, err := runFoci(env, "status", "--json") // A warning makes the command fail.
-		var s checkup.Summary
+		var s doctor.Summary
 		if json.Unmarshal([]byte(out), &s) != nil || !done(&s) {
 			return errors.Join(errors.New(out), err)
 		}
@@ -29,7 +28,7 @@ func awaitSummary(t *testing.T, env []string, what string, done func(*checkup.Su
 	})
 }
 
-func findingOf(s *checkup.Summary, code doctor.Code) *doctor.Finding {
+func findingOf(s *doctor.Summary, code doctor.Code) *doctor.Finding {
 	if i := slices.IndexFunc(s.Findings, func(f doctor.Finding) bool { return f.Code == code }); i >= 0 {
 		return &s.Findings[i]
 	}
@@ -38,7 +37,7 @@ func findingOf(s *checkup.Summary, code doctor.Code) *doctor.Finding {
 
 func awaitFinding(t *testing.T, env []string, code doctor.Code) (f *doctor.Finding) {
 	t.Helper()
-	awaitSummary(t, env, "the finding "+string(code), func(s *checkup.Summary) bool {
+	awaitSummary(t, env, "the finding "+string(code), func(s *doctor.Summary) bool {
 		f = findingOf(s, code)
 		return f != nil
 	})
@@ -48,7 +47,7 @@ func awaitFinding(t *testing.T, env []string, code doctor.Code) (f *doctor.Findi
 // awaitEnd also waits for all nodes and disks, because the findings of a silent node or disk disappear too.
 func awaitEnd(t *testing.T, env []string, code doctor.Code) {
 	t.Helper()
-	awaitSummary(t, env, "the end of the finding "+string(code), func(s *checkup.Summary) bool {
+	awaitSummary(t, env, "the end of the finding "+string(code), func(s *doctor.Summary) bool {
 		return findingOf(s, code) == nil && s.Nodes.Up == s.Nodes.Total && s.Disks.Up == s.Disks.Total
 	})
 }

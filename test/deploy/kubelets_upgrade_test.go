@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/base/release"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // TestKubeletsUpgrade upgrades both charts from 0.8.0, which speaks another protocol, as the upgrade page says. S3 clients
@@ -73,7 +73,7 @@ func (s *store) storagePods() string {
 
 // endMaintenance checks that the upgrade has started a maintenance, and that healing has moved no data.
 func (s *store) endMaintenance() {
-	var state manage.HealingStatus
+	var state topology.HealingStatus
 	check(s.t, json.NewDecoder(strings.NewReader(s.exec("foci-0", "healing", "--json"))).Decode(&state))
 	if len(state.Maintenance) != 1 || len(state.Backends) > 0 {
 		s.t.Errorf("the state of healing is %+v", state)

@@ -20,7 +20,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"golang.org/x/sys/unix"
 
-	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/test/process"
@@ -173,7 +173,7 @@ func (h *host) awaitSpareMachine(texts ...string) {
 	h.t.Helper()
 	until(h.t, "the cluster tolerates the failure of a machine", func() error {
 		out, _ := h.try("status --json") // A warning makes the command fail.
-		var s checkup.Summary
+		var s doctor.Summary
 		if err := json.NewDecoder(strings.NewReader(out)).Decode(&s); err != nil {
 			return err
 		}

@@ -19,8 +19,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/base/wait"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -124,12 +125,12 @@ func (h *host) restartAt(rate string) {
 // The bucket may convert together with all buckets that have the default redundancy.
 func (h *host) awaitRecoding(least int64) {
 	until(h.t, "the bucket has both codes", func() error {
-		var l manage.LayoutStatus
+		var l topology.LayoutStatus
 		check(h.t, json.Unmarshal([]byte(h.foci("layout show --json")), &l))
 		var done, left int64
 		for _, c := range l.Conversions {
 			for _, w := range c.Backends {
-				if (c.Bucket == "docs" || c.Bucket == manage.DefaultBucket) && c.Stage == "recode" {
+				if (c.Bucket == "docs" || c.Bucket == bucketlayout.DefaultBucket) && c.Stage == "recode" {
 					done, left = done+w.Bytes, left+w.WaitingBytes
 				}
 			}
@@ -144,7 +145,7 @@ func (h *host) awaitRecoding(least int64) {
 // awaitShards waits until every backend has stored its shards, and takes writes.
 func (h *host) awaitShards() {
 	until(h.t, "the backends have stored their shards", func() error {
-		var node inspect.NodeStatus
+		var node peer.NodeStatus
 		check(h.t, json.Unmarshal([]byte(h.foci("node ls --json")), &node))
 		for _, b := range node.Node.Backends {
 			if b.WaitingBytes > 0 || b.MissingShards > 0 || b.ReadOnly != "" {
@@ -278,7 +279,7 @@ func TestRecodeIsReversedHalfway(t *testing.T) {
 		check(t, data.store(h, fmt.Sprint("large-", i), 3<<20, minio.PutObjectOptions{}))
 	}
 	diskBytes := func() int64 {
-		var stat struct{ Redundancy manage.Redundancy }
+		var stat struct{ Redundancy bucketlayout.Redundancy }
 		check(t, json.Unmarshal([]byte(h.foci("bucket stat --json docs")), &stat))
 		return stat.Redundancy.DiskBytes
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -30,7 +30,7 @@ func (s *shelf) addSizes(h *host, sizes ...int) {
 func (h *host) awaitSpace(bucket string, perByte float64) {
 	h.t.Helper()
 	until(h.t, fmt.Sprint("bucket ", bucket, " takes at most ", perByte, " bytes per byte"), func() error {
-		var stat struct{ Redundancy manage.Redundancy }
+		var stat struct{ Redundancy bucketlayout.Redundancy }
 		out, err := h.try("bucket stat --json " + bucket)
 		if err == nil {
 			err = json.Unmarshal([]byte(out), &stat)

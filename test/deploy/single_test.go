@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -133,7 +133,7 @@ func TestContainerWithOwnConfig(t *testing.T) {
 func TestContainerLimit(t *testing.T) {
 	t.Parallel()
 	b := newBox(t)
-	disk := func() manage.LayoutBackend {
+	disk := func() topology.LayoutBackend {
 		l, err := showLayout(func(args ...string) (string, error) { return runFoci(b.home(), args...) })
 		check(t, err)
 		return l.Backends[0]

@@ -15,7 +15,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -56,7 +56,7 @@ func TestRoomComesTrue(t *testing.T) {
 
 func (h *host) room() int64 {
 	out, _ := h.try("status --json") // A warning makes the command fail.
-	var s checkup.Summary
+	var s doctor.Summary
 	check(h.t, json.NewDecoder(strings.NewReader(out)).Decode(&s))
 	if s.Capacity.Room == nil {
 		h.t.Fatalf("the room is unknown: %s", out)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -31,7 +31,7 @@ func upAt(ctx context.Context, cl *client.Client, node foci.NodeID) time.Time {
 	now, stop := context.WithCancel(ctx)
 	stop() // only this process is to answer
 	for ctx.Err() == nil {
-		all, _ := inspect.Mesh(now, cl)
+		all, _ := peer.Mesh(now, cl)
 		for _, l := range all[0].Is.Links {
 			if l.Peer.Node == node && l.Up {
 				return time.Now()
@@ -45,8 +45,8 @@ func upAt(ctx context.Context, cl *client.Client, node foci.NodeID) time.Time {
 // nodeID finds a node by name.
 func nodeID(t *testing.T, cl *client.Client, name string) foci.NodeID {
 	t.Helper()
-	nodes, err := inspect.Nodes(t.Context(), cl)
-	i := slices.IndexFunc(nodes, func(n inspect.NodeStatus) bool { return n.Name == name })
+	nodes, err := peer.Nodes(t.Context(), cl)
+	i := slices.IndexFunc(nodes, func(n peer.NodeStatus) bool { return n.Name == name })
 	if err != nil || i < 0 {
 		t.Fatalf("no node %s: %v", name, err)
 	}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
@@ -175,7 +175,7 @@ func (r *killRun) awaitDiskUse(live int64, measure func() (int64, error)) {
 
 // longestLog returns the size of the largest log that a node reports.
 func (r *killRun) longestLog(c *client.Client) (size int64, err error) {
-	nodes, err := inspect.Nodes(r.t.Context(), c)
+	nodes, err := peer.Nodes(r.t.Context(), c)
 	for _, n := range nodes {
 		if n.Node == nil || len(n.Node.Backends) != 1 {
 			return 0, fmt.Errorf("node %s does not report its backend: %s", n.Name, n.Error)

@@ -17,12 +17,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
@@ -58,7 +57,7 @@ func dialForwarding(t *testing.T, c *process.Cluster) *client.Client {
 func awaitWritable(t *testing.T, conn *client.Client) {
 	t.Helper()
 	testwait.True(t, patience, "the nodes are linked", func() bool {
-		all, err := inspect.Mesh(t.Context(), conn)
+		all, err := peer.Mesh(t.Context(), conn)
 		must(t, err)
 		return linksToNodes(all) == 3+3*2
 	})
@@ -67,7 +66,7 @@ func awaitWritable(t *testing.T, conn *client.Client) {
 }
 
 // linksToNodes counts the links to storage nodes that are up.
-func linksToNodes(all []inspect.ProcessStatus[report.MeshStatus]) (up int) {
+func linksToNodes(all []peer.ProcessStatus[report.MeshStatus]) (up int) {
 	for _, p := range all {
 		if p.Is == nil {
 			continue
@@ -84,7 +83,7 @@ func linksToNodes(all []inspect.ProcessStatus[report.MeshStatus]) (up int) {
 // recordsOf returns the number of records on each node that responds.
 func recordsOf(t *testing.T, conn *client.Client) (records []uint64) {
 	t.Helper()
-	nodes, err := inspect.Nodes(t.Context(), conn)
+	nodes, err := peer.Nodes(t.Context(), conn)
 	must(t, err)
 	for _, n := range nodes {
 		if n.Node != nil && len(n.Node.Backends) == 1 {
@@ -174,8 +173,8 @@ func TestGatewayForwards(t *testing.T) {
 	conn := dialForwarding(t, c)
 	awaitWritable(t, conn)
 	testwait.True(t, patience, "the gateway has the layout and a link to each node", func() bool {
-		guests, err := inspect.Guests(t.Context(), conn)
-		links, _ := inspect.GuestMesh(t.Context(), conn)
+		guests, err := peer.Guests(t.Context(), conn)
+		links, _ := peer.GuestMesh(t.Context(), conn)
 		return err == nil && len(guests) == 1 && guests[0].Node != nil && guests[0].Node.Epoch > 0 && linksToNodes(links) == 3
 	})
 	call("PUT", "/forwarded", nil)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/probe"
@@ -103,7 +103,7 @@ func (g *growingGuide) run(command string) (out []byte) {
 // awaitKeepers waits until the given nodes are the only nodes, and all of them vote as keepers.
 func (g *growingGuide) awaitKeepers(want ...string) {
 	took := testwait.Until(g.t, patience, fmt.Sprint("the keepers are ", want), func() error {
-		var l manage.LayoutStatus
+		var l topology.LayoutStatus
 		must(g.t, json.Unmarshal(g.run("foci layout show --json"), &l))
 		var voting []string
 		for _, k := range l.Keepers {

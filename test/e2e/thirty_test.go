@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
@@ -36,7 +36,7 @@ func wholeMesh(t *testing.T, c *cluster, nodes int, limit time.Duration) {
 	t.Helper()
 	cl := dial(t, c)
 	testwait.Until(t, limit, "a whole mesh", func() error {
-		all, err := inspect.Mesh(t.Context(), cl)
+		all, err := peer.Mesh(t.Context(), cl)
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
@@ -131,7 +131,7 @@ func (c *cluster) segments(node int) []string {
 
 // backends returns the report of each node's backend. It fails unless all backends serve requests.
 func (c *cluster) backends() ([]report.BackendReport, error) {
-	nodes, err := inspect.Nodes(c.t.Context(), c.conn)
+	nodes, err := peer.Nodes(c.t.Context(), c.conn)
 	all := make([]report.BackendReport, len(c.Nodes))
 	for _, n := range nodes {
 		if n.Node == nil || len(n.Node.Backends) != 1 || n.Node.Backends[0].NotReady != "" || n.Node.NotVoting != "" || len(n.Node.Moves) > 0 {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -87,7 +87,7 @@ func (c *cluster) killUntilConverted(load *churn.Load, code string) {
 	})
 	killInTurn(testmain.Size([]int{1, 5}, []int{1, 5, 2})...)
 	testwait.Until(c.t, conversionPatience, "the conversion has finished", func() error {
-		change, b := manage.BucketGroupChange(c.t.Context(), c.conn, bucket), c.conn.Bucket(bucket)
+		change, b := bucketlayout.BucketGroupChange(c.t.Context(), c.conn, bucket), c.conn.Bucket(bucket)
 		if change != nil || (b.Erasure == nil) != (code == "off") || b.Erasure != nil && b.Erasure.State != "coding" {
 			return fmt.Errorf("the bucket has the coding %+v and the change %+v", b.Erasure, change)
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/testcontent"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -111,7 +111,7 @@ func startBackupTarget(t *testing.T) *backupTarget {
 		}
 	}
 	must(t, focifs.Create(t.Context(), c.conn, "files", focifs.CreateOptions{TrashGrace: time.Second}))
-	if r, err := manage.RedundancyOf(t.Context(), c.s, "vault"); err != nil || r.Code != "2+2" {
+	if r, err := bucketlayout.RedundancyOf(t.Context(), c.s, "vault"); err != nil || r.Code != "2+2" {
 		t.Fatalf("the redundancy is %+v, want the code 2+2: %v", r, err)
 	}
 	return c
@@ -119,7 +119,7 @@ func startBackupTarget(t *testing.T) *backupTarget {
 
 // records returns the number of records on each disk, and the size of the largest log.
 func (c *backupTarget) records() (byDisk map[string]uint64, largestLog uint64) {
-	nodes, err := inspect.Nodes(c.t.Context(), c.conn)
+	nodes, err := peer.Nodes(c.t.Context(), c.conn)
 	if must(c.t, err); nodes[0].Node == nil {
 		c.t.Fatalf("the node does not respond: %s", nodes[0].Error)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/churn"
@@ -147,11 +147,11 @@ func (g *regrouping) changeAndKill(target []foci.Group) {
 	defer cancel()
 	timeout := time.AfterFunc(stageTimeout, cancel)
 	defer timeout.Stop()
-	plan, err := manage.ChangeGroups(ctx, g.admin, "", target, manage.GroupOptions{AcceptLowerRedundancy: true})
+	plan, err := bucketlayout.ChangeGroups(ctx, g.admin, "", target, bucketlayout.GroupOptions{AcceptLowerRedundancy: true})
 	must(g.t, err)
 	maxKills := g.kills + sized(4, 100)
-	var last manage.GroupChange
-	err = manage.WaitForGroups(ctx, g.admin, plan, func(c *manage.GroupChange, err error) {
+	var last bucketlayout.GroupChange
+	err = bucketlayout.WaitForGroups(ctx, g.admin, plan, func(c *bucketlayout.GroupChange, err error) {
 		if err != nil {
 			return
 		}
@@ -218,7 +218,7 @@ func (g *regrouping) awaitEmpty(former ...foci.Group) {
 	g.awaitServing()
 	testwait.Until(g.t, patience, "the space of the former groups returns", func() error {
 		g.foci("gc")
-		nodes, err := inspect.Nodes(g.t.Context(), g.admin)
+		nodes, err := peer.Nodes(g.t.Context(), g.admin)
 		for _, n := range nodes {
 			if n.Node == nil {
 				return fmt.Errorf("node %s: %s", n.Name, n.Error)

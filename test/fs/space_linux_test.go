@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
@@ -84,7 +84,7 @@ func (c *cluster) awaitShards() {
 		return
 	}
 	testwait.True(c.t, patience, "the blocks are stored as shards", func() bool {
-		var stat struct{ Redundancy manage.Redundancy }
+		var stat struct{ Redundancy bucketlayout.Redundancy }
 		must(c.t, json.Unmarshal([]byte(c.foci("bucket", "stat", "home", "--json")), &stat))
 		return stat.Redundancy.WaitingBytes == 0
 	})

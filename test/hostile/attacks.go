@@ -12,7 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -34,7 +34,7 @@ type attacker struct {
 	remotes []string
 	certs   *auth.Certificates // certificates of its credential; nil if unauthenticated
 	client  *client.Client     // regular client for legitimate requests; nil if unauthenticated
-	nodes   []inspect.NodeStatus
+	nodes   []peer.NodeStatus
 }
 
 // attack is one attack, which runs until ctx ends. It returns an error if it did harm. Being

@@ -13,7 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/test/process"
 )
 
@@ -175,7 +175,7 @@ func afterwards(t *testing.T, c *target, l *load) {
 		t.Errorf("after the attack: %v", err)
 	}
 	fresh := dialAs(t, c, c.credential(t, "newcomer"))
-	nodes, err := inspect.Nodes(t.Context(), fresh)
+	nodes, err := peer.Nodes(t.Context(), fresh)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func afterwards(t *testing.T, c *target, l *load) {
 		}
 	}
 	warmUp(t, fresh, time.Second)
-	mesh, err := inspect.Mesh(t.Context(), fresh)
+	mesh, err := peer.Mesh(t.Context(), fresh)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/files"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -66,7 +66,7 @@ func newAttacker(ctx context.Context, o *orders) (*attacker, error) {
 	if a.client, err = client.Dial(ctx, client.Config{Remotes: o.Remotes, Credential: o.Credential}); err != nil {
 		return nil, err
 	}
-	a.nodes, err = inspect.Nodes(ctx, a.client)
+	a.nodes, err = peer.Nodes(ctx, a.client)
 	for _, n := range a.nodes {
 		if n.Node == nil {
 			return nil, fmt.Errorf("node %s: %s", n.Name, n.Error)

@@ -17,8 +17,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/signer"
 
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/jobs/importer"
-	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/s3fault"
 )
 

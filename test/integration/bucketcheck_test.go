@@ -13,7 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/bucketcheck"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -87,7 +87,7 @@ func (f *codedRig) fill() client.VersionID {
 	old := f.put("replaced", largeSize)
 	f.put("replaced", 10)
 	testwait.Until(f.t, time.Minute, "all copies are shrunk", func() error {
-		if r, err := manage.RedundancyOf(ctx, f.s, codedBucket); err != nil || r.WaitingBytes > 0 || r.MissingShards > 0 || r.DiskPerByte > 1.6 {
+		if r, err := bucketlayout.RedundancyOf(ctx, f.s, codedBucket); err != nil || r.WaitingBytes > 0 || r.MissingShards > 0 || r.DiskPerByte > 1.6 {
 			return fmt.Errorf("the redundancy is %+v (%w)", r, err)
 		}
 		return nil

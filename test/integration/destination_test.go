@@ -11,7 +11,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/reserved"
@@ -186,7 +185,7 @@ func TestRestoredDestinationsKeepTheirKey(t *testing.T) {
 
 		wantSecret(t, fresh.Store, "own", pair)
 		wantKind(t, foci.NotReady, failed(fresh.Open(ctx, "restored")))
-		members := checked(inspect.Nodes(ctx, fresh.as(t, "*=r,admin").Client()))(t)
+		members := checked(peer.Nodes(ctx, fresh.as(t, "*=r,admin").Client()))(t)
 		if names := checked(fresh.LockedOut(ctx, members))(t); !slices.Equal(names, []string{"restored"}) {
 			t.Errorf("the locked out destinations are %q", names)
 		}

@@ -14,9 +14,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/identity"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -35,7 +35,7 @@ func stoppedOldCluster(t *testing.T, cfg testcluster.Config) *testcluster.Cluste
 	cl := dial(t, client.Config{Remotes: c.Addrs})
 	s := cl.Session(client.SessionOptions{Ack: foci.All})
 	checked(s.Put(t.Context(), beforeUpgrade, strings.NewReader("x"), 1, client.PutOptions{}))(t)
-	checked(manage.SetHealing(t.Context(), cl, manage.HealingChange{Margin: new(20)}))(t) // The keepers start their log.
+	checked(topology.SetHealing(t.Context(), cl, topology.HealingChange{Margin: new(20)}))(t) // The keepers start their log.
 	old := c.Nodes[0].Layout().Clone()
 	old.Unmigrated = &layout.StoredFormat{Is1: true, Is2: true, Number: 6, Initial: 6}
 	for i := range c.Nodes {
@@ -127,7 +127,7 @@ func TestKeepersAreRecoveredBeforeTheMigration(t *testing.T) {
 		c := stoppedOldCluster(t, nodes(3))
 		check(t, c.Start(0))
 		cl := dial(t, client.Config{Remotes: c.Addrs[:1]})
-		checked(manage.RecoverLayout(t.Context(), cl, foci.NodeID{}, false, "two nodes are lost"))(t)
+		checked(topology.RecoverLayout(t.Context(), cl, foci.NodeID{}, false, "two nodes are lost"))(t)
 		awaitMigrated(t, c, 0)
 		checked(cl.Session(client.SessionOptions{Read: foci.One}).Stat(t.Context(), beforeUpgrade))(t)
 	})
@@ -147,12 +147,12 @@ func TestNodeOfAnotherProtocolIsNotHealedAway(t *testing.T) {
 		}))(t)
 		defer m.Close()
 		awaitsUpgrade := func() bool {
-			h, err := manage.Healing(t.Context(), admin)
-			return err == nil && slices.ContainsFunc(h.Waits, func(w manage.HealingWait) bool { return strings.Contains(w.Why, "another protocol") })
+			h, err := topology.Healing(t.Context(), admin)
+			return err == nil && slices.ContainsFunc(h.Waits, func(w topology.HealingWait) bool { return strings.Contains(w.Why, "another protocol") })
 		}
-		checked(manage.SetHealing(t.Context(), admin, manage.HealingChange{Margin: new(1)}))(t) // The keepers elect a leader.
+		checked(topology.SetHealing(t.Context(), admin, topology.HealingChange{Margin: new(1)}))(t) // The keepers elect a leader.
 		testwait.True(t, patience, "healing knows the node's protocol", awaitsUpgrade)
-		checked(manage.SetHealing(t.Context(), admin, manage.HealingChange{NodeDelay: new(layout.MinHealingDelay)}))(t)
+		checked(topology.SetHealing(t.Context(), admin, topology.HealingChange{NodeDelay: new(layout.MinHealingDelay)}))(t)
 		bubble.Sleep(layout.MinHealingDelay + 10*time.Second)
 		testwait.True(t, patience, "healing still waits for the upgrade", awaitsUpgrade)
 		if l := c.Nodes[0].Layout(); len(l.Vacancies) > 0 {

@@ -9,11 +9,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -219,7 +219,7 @@ func TestErasureMinSize(t *testing.T) {
 		if err := f.try(declare(provision.Bucket{Name: "plain", ErasureMinSize: 16 << 10})); !provision.IsRefusal(err) {
 			t.Errorf("a minimum size for a replicated bucket returns %v", err)
 		}
-		f.must(manage.SetDefaultErasure(t.Context(), f.cl, "2+1", nil, manage.GroupOptions{AcceptLowerRedundancy: true}))
+		f.must(bucketlayout.SetDefaultErasure(t.Context(), f.cl, "2+1", nil, bucketlayout.GroupOptions{AcceptLowerRedundancy: true}))
 		for _, b := range []provision.Bucket{{Name: "photos", ErasureMinSize: 16 << 10}, {Name: "photos"}} {
 			f.apply(declare(b))
 			if e := f.cl.Bucket("photos").Erasure; e == nil || e.MinSize != cmp.Or(int64(b.ErasureMinSize), 256<<10) {
@@ -269,7 +269,7 @@ func TestDeclaredCompression(t *testing.T) {
 
 		// A default that an administrator sets stays until the declared default changes. Removing the declared default
 		// changes nothing.
-		f.must(manage.SetDefaultCompression(t.Context(), f.cl, client.CompressionOff, "a test"))
+		f.must(bucketlayout.SetDefaultCompression(t.Context(), f.cl, client.CompressionOff, "a test"))
 		d.Buckets = []provision.Bucket{{Name: "later"}, {Name: "photos", Compress: client.CompressionOn}, {Name: "dumps"}}
 		f.apply(d)
 		want("later", "")

@@ -13,11 +13,11 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/s3store"
 	"github.com/foci-store/foci/internal/s3"
-	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/s3fault"
 	"github.com/foci-store/foci/internal/testing/testcluster"

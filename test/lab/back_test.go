@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // TestPeerBack checks that a put which waits for a stopped node continues as soon as the node is back. A pause in the
@@ -69,7 +69,7 @@ func TestPeerBack(t *testing.T) {
 // age is how long the client has had a channel to a node; an error says that it
 // has none.
 func (c *Cluster) age(cl *client.Client, name string) (oldest time.Duration, err error) {
-	all, err := inspect.Mesh(c.lab.t.Context(), cl)
+	all, err := peer.Mesh(c.lab.t.Context(), cl)
 	if err != nil {
 		return 0, err
 	}

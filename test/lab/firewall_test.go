@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // TestFirewallForgets: client and nodes are on two sides of a firewall that
@@ -99,7 +99,7 @@ func echo(t *testing.T, h *Host) net.Conn {
 // sameChannels wants every channel that the client has to be older than that.
 func sameChannels(t *testing.T, cl *client.Client, age time.Duration) {
 	t.Helper()
-	all, err := inspect.Mesh(t.Context(), cl)
+	all, err := peer.Mesh(t.Context(), cl)
 	if err != nil {
 		t.Fatal(err)
 	}

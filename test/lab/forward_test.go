@@ -13,7 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 )
 
 // twoNetworks is a cluster whose nodes are on an internal network (route table 0) and an external

@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -63,7 +63,7 @@ func reportLatencies(b *testing.B, clients [2]*client.Client, size int) {
 
 // idle returns an error while a client has pending replica requests.
 func idle(ctx context.Context, cl *client.Client) error {
-	all, err := inspect.Txns(ctx, cl)
+	all, err := peer.Txns(ctx, cl)
 	for _, p := range all {
 		if p.Self && len(p.Is.Pending) > 0 {
 			return fmt.Errorf("%d replica requests are pending", len(p.Is.Pending))

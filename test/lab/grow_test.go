@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // hurry has a backend take over as fast as it can, whatever the load: nodes do not live long.
@@ -99,7 +99,7 @@ func (c *Cluster) change(cl *client.Client, command ...string) {
 			c.Restart(h)
 		}
 		c.lab.Pass(time.Duration(rand.IntN(4000)) * time.Millisecond) // a node that was killed first counts what it has
-		s, err := manage.Layout(c.lab.t.Context(), cl)
+		s, err := topology.Layout(c.lab.t.Context(), cl)
 		moving = err != nil || len(s.Moves) > 0
 		if time.Since(began) > 4*time.Minute {
 			c.lab.t.Fatalf("foci %v: not done after %v: %+v, %v", command, time.Since(began), s, err)
@@ -123,8 +123,8 @@ func (c *Cluster) Leave(cl *client.Client, name string) {
 	c.lab.t.Helper()
 	h := c.Host(name)
 	c.lab.Eventually(20*time.Second, name+" has left the layout", func() error {
-		s, err := manage.Layout(c.lab.t.Context(), cl)
-		if err == nil && slices.ContainsFunc(s.Nodes, func(n manage.LayoutNode) bool { return n.Name == name }) {
+		s, err := topology.Layout(c.lab.t.Context(), cl)
+		if err == nil && slices.ContainsFunc(s.Nodes, func(n topology.LayoutNode) bool { return n.Name == name }) {
 			err = errors.New("it is still there")
 		}
 		return err

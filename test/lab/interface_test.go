@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // TestInterfaceGoes removes the interface by which clients reach a node, and adds it again,
@@ -54,12 +54,12 @@ func TestInterfaceGoes(t *testing.T) {
 
 // addresses reports whether a client knows another number of addresses of a host's node.
 func addresses(cl *client.Client, h *Host, want int) error {
-	for _, r := range inspect.Routes(cl) {
+	for _, r := range peer.Routes(cl) {
 		if r.Name == h.name && len(r.Addrs) == want {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s has other addresses than %d: %v", h.name, want, inspect.Routes(cl))
+	return fmt.Errorf("%s has other addresses than %d: %v", h.name, want, peer.Routes(cl))
 }
 
 // unplug removes the host's interface on its i-th network.

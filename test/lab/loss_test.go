@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
@@ -78,19 +78,19 @@ func (c *Cluster) replace(cl *client.Client, name string, change func(dir string
 	c.nodes[h].Kill()
 	dir := h.backend()
 	change(dir)
-	s, err := manage.Layout(c.lab.t.Context(), cl)
+	s, err := topology.Layout(c.lab.t.Context(), cl)
 	if err != nil {
 		c.lab.t.Fatal(err)
 	}
 	c.Restart(h)
 	if _, err := os.Stat(dir); err != nil {
-		of := slices.IndexFunc(s.Backends, func(b manage.LayoutBackend) bool { return b.Name == name })
+		of := slices.IndexFunc(s.Backends, func(b topology.LayoutBackend) bool { return b.Name == name })
 		if _, err := c.CLI(h, "backend", "refill", s.Backends[of].ID.String(), "--yes"); err != nil {
 			c.lab.t.Fatal(err)
 		}
 	}
 	c.lab.Eventually(time.Minute, name+" is filled", func() error {
-		now, err := manage.Layout(c.lab.t.Context(), cl)
+		now, err := topology.Layout(c.lab.t.Context(), cl)
 		if err == nil && (now.Epoch == s.Epoch || len(now.Moves) > 0) {
 			err = fmt.Errorf("epoch %d, %d moves", now.Epoch, len(now.Moves))
 		}

@@ -10,17 +10,17 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // Layout returns the layout that a host's node currently uses.
-func (c *Cluster) Layout(h *Host) (*manage.LayoutStatus, error) {
+func (c *Cluster) Layout(h *Host) (*topology.LayoutStatus, error) {
 	out, err := c.CLI(h, "layout", "show", "--json")
 	if err != nil {
 		return nil, err
 	}
-	l := new(manage.LayoutStatus)
+	l := new(topology.LayoutStatus)
 	return l, json.Unmarshal([]byte(out), l)
 }
 
@@ -51,7 +51,7 @@ func (c *Cluster) refill(h *Host) foci.Epoch {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var plan manage.LayoutPlan
+	var plan topology.LayoutPlan
 	if err := json.Unmarshal([]byte(out), &plan); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -82,7 +82,7 @@ func (c *Cluster) sameLogs() {
 	}
 	var smallest, largest uint64
 	for line := range strings.Lines(out) {
-		var n inspect.NodeStatus
+		var n peer.NodeStatus
 		if err := json.Unmarshal([]byte(line), &n); err != nil {
 			t.Fatal(err)
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // TestRecoveryByEqualTables refills an emptied disk by two equally good route tables, each
@@ -40,7 +40,7 @@ func TestRecoveryByEqualTables(t *testing.T) {
 	first0, second0 := b.Received(0), b.Received(1)
 	epoch := k.refill(b)
 	l.Eventually(time.Minute, "the disk is full again", func() error {
-		s, err := manage.Layout(t.Context(), cl)
+		s, err := topology.Layout(t.Context(), cl)
 		if err == nil && (s.Epoch < epoch || len(s.Moves) > 0) {
 			err = fmt.Errorf("epoch %d has %d moves, and the refill began in epoch %d", s.Epoch, len(s.Moves), epoch)
 		}

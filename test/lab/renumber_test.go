@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // TestAddressesChange gives each node of a cluster another address while a writer runs,
@@ -41,12 +41,12 @@ func TestAddressesChange(t *testing.T) {
 
 // knows reports whether a client has other addresses of a host's node than its present one.
 func knows(cl *client.Client, h *Host) error {
-	for _, r := range inspect.Routes(cl) {
+	for _, r := range peer.Routes(cl) {
 		if r.Name == h.name && len(r.Addrs) == 1 && r.Addrs[0].Addr == h.address() {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s is at %s: %v", h.name, h.address(), inspect.Routes(cl))
+	return fmt.Errorf("%s is at %s: %v", h.name, h.address(), peer.Routes(cl))
 }
 
 // renumber gives the host another number on its i-th network, and returns its old one.

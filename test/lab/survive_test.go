@@ -12,8 +12,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // endured checks what must hold after every scenario of this file: nothing
@@ -37,7 +37,7 @@ func endured(c *Cluster, cl *client.Client, load *Load, lines *Lines, before map
 
 // noHints reports hints that are still kept.
 func noHints(t testing.TB, cl *client.Client) error {
-	nodes, err := inspect.Nodes(t.Context(), cl)
+	nodes, err := peer.Nodes(t.Context(), cl)
 	for _, n := range nodes {
 		if n.Node == nil {
 			return fmt.Errorf("node %s does not answer: %s", n.Name, n.Error)
@@ -53,7 +53,7 @@ func noHints(t testing.TB, cl *client.Client) error {
 
 // keeping reports a keeper that has no copy of the log of layouts yet. Its memory grows then.
 func keeping(t testing.TB, cl *client.Client) error {
-	s, err := manage.Layout(t.Context(), cl)
+	s, err := topology.Layout(t.Context(), cl)
 	if err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func TestResetStorm(t *testing.T) {
 func someConnection(t *testing.T, cl *client.Client, h *Host) (int, bool) {
 	t.Helper()
 	var ports []int
-	all, err := inspect.Mesh(t.Context(), cl)
+	all, err := peer.Mesh(t.Context(), cl)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // TestRecoveryByItsTable refills an emptied disk by table 1, which recovery prefers, while
@@ -61,7 +61,7 @@ func TestRecoveryByItsTable(t *testing.T) {
 	back := l.Eventually(30*time.Second, "the refill is back in table 1", more(1, b.Received(1), 2<<20))
 	t.Logf("by table 0 after %v, back by table 1 %v after it was mended", took.Round(time.Millisecond), back.Round(time.Millisecond))
 	l.Eventually(2*time.Minute, "the disk is full again", func() error {
-		s, err := manage.Layout(t.Context(), cl)
+		s, err := topology.Layout(t.Context(), cl)
 		if err == nil && len(s.Moves) > 0 {
 			err = errors.New("something moves")
 		}
@@ -122,7 +122,7 @@ func (c *Cluster) DialBy(tables foci.Tables) *client.Client {
 
 // takes reports a node to which the client's requests take another table.
 func takes(cl *client.Client, table foci.Table) error {
-	for _, r := range inspect.Routes(cl) {
+	for _, r := range peer.Routes(cl) {
 		for _, c := range r.Classes {
 			if c.Class == foci.Reg && c.Table != table {
 				return fmt.Errorf("to %s it takes table %d: %s", r.Name, c.Table, c.Why)

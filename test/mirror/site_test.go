@@ -17,7 +17,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
@@ -62,7 +62,7 @@ func startSite(t *testing.T, nodes int) *site {
 	must(t, err)
 	t.Cleanup(func() { _ = s.conn.Close() })
 	if process.Compressed() {
-		must(t, manage.SetDefaultCompression(t.Context(), s.conn, client.CompressionAll, "FOCI_COMPRESS is set"))
+		must(t, bucketlayout.SetDefaultCompression(t.Context(), s.conn, client.CompressionAll, "FOCI_COMPRESS is set"))
 	}
 	s.session = s.conn.Session(client.SessionOptions{})
 	return s

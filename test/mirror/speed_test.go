@@ -15,7 +15,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/testing/s3fault"
 	"github.com/foci-store/foci/test/process"
@@ -106,7 +106,7 @@ func (s *site) load(name string, more func(done int64) bool) int64 {
 
 // served returns the number of requests that all nodes have served.
 func (s *site) served(ctx context.Context) (n uint64) {
-	nodes, err := inspect.Nodes(ctx, s.conn)
+	nodes, err := peer.Nodes(ctx, s.conn)
 	must(s.t, err)
 	for _, node := range nodes {
 		for _, class := range node.Node.Served {

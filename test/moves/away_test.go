@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // TestNodeAway writes objects of 1 KiB while a node is down, and measures how long it takes
@@ -65,7 +65,7 @@ func copyAll(t *testing.T, from *client.Session, objects, size int) time.Duratio
 // traffic is how many bytes a node has exchanged with the others since its start.
 func traffic(t *testing.T, cl *client.Client, node string) (n int64) {
 	t.Helper()
-	all, err := inspect.Mesh(t.Context(), cl)
+	all, err := peer.Mesh(t.Context(), cl)
 	must(t, err)
 	var id foci.NodeID
 	for _, p := range all {

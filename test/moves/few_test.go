@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // TestFewReplicas moves everything from one node to another and back, in clusters of one
@@ -41,7 +41,7 @@ func TestFewReplicas(t *testing.T) {
 // backendOf is the backend of a node that has one.
 func backendOf(t *testing.T, cl *client.Client, node string) string {
 	t.Helper()
-	l, err := manage.Layout(t.Context(), cl)
+	l, err := topology.Layout(t.Context(), cl)
 	must(t, err)
 	for _, b := range l.Backends {
 		if b.Name == node {

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -65,7 +65,7 @@ func load(t *testing.T, dir string, i, keys int, lacks func(k int) bool) {
 func summed(t *testing.T, cl *client.Client) {
 	t.Helper()
 	testwait.Until(t, patience, "the digest sums", func() error {
-		nodes, err := inspect.Nodes(t.Context(), cl)
+		nodes, err := peer.Nodes(t.Context(), cl)
 		if err != nil {
 			return err
 		}
@@ -81,10 +81,10 @@ func summed(t *testing.T, cl *client.Client) {
 // repairNow asks for a comparison, and waits until it has repaired so many objects.
 func repairNow(t *testing.T, cl *client.Client, objects int) {
 	t.Helper()
-	_, err := manage.Comparisons(t.Context(), cl, true)
+	_, err := topology.Comparisons(t.Context(), cl, true)
 	must(t, err)
 	testwait.Until(t, patience, "the repair", func() error {
-		all, err := manage.Comparisons(t.Context(), cl, false)
+		all, err := topology.Comparisons(t.Context(), cl, false)
 		if err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ func repairNow(t *testing.T, cl *client.Client, objects int) {
 			}
 			for _, r := range *p.Is {
 				if r.Error != "" && !r.Asked {
-					_, err := manage.Comparisons(t.Context(), cl, true)
+					_, err := topology.Comparisons(t.Context(), cl, true)
 					return errors.Join(errors.New(r.Error), err)
 				}
 				if r.Repaired == uint64(objects) {

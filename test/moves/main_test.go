@@ -11,7 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
@@ -88,7 +88,7 @@ func change(t *testing.T, c *process.Cluster, args ...string) {
 func same(t *testing.T, cl *client.Client, backends int) {
 	t.Helper()
 	testwait.Until(t, patience, "the replicas to be equal", func() error {
-		nodes, err := inspect.Nodes(t.Context(), cl)
+		nodes, err := peer.Nodes(t.Context(), cl)
 		if err != nil {
 			return err
 		}

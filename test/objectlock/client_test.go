@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -260,7 +260,7 @@ func TestUnlockedContentIsFreed(t *testing.T) {
 		c.wantLocked("abort a completed part", second.Abort(ctx, p))
 		c.must(c.s.Release(ctx, name("kept"), p))
 		testwait.True(t, patience, "only the locked version uses space", func() bool {
-			all, err := manage.Compactions(ctx, c.admin, true)
+			all, err := topology.Compactions(ctx, c.admin, true)
 			return err == nil && unfinished(all, func(r report.CompactionReport) bool { return r.Live > foci.MaxPayload+1<<20 }) == nil
 		})
 		c.wantIntact(version{name("kept"), r.VersionID, large(2)})

@@ -13,9 +13,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/authtest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -181,23 +181,23 @@ func (c *cluster) wantIntact(all ...version) {
 func (c *cluster) maintain() {
 	c.t.Helper()
 	ctx := c.t.Context()
-	_, err := manage.Comparisons(ctx, c.admin, true)
+	_, err := topology.Comparisons(ctx, c.admin, true)
 	c.must(err)
 	testwait.Until(c.t, patience, "repair ends", func() error {
-		all, err := manage.Comparisons(ctx, c.admin, false)
+		all, err := topology.Comparisons(ctx, c.admin, false)
 		return errors.Join(err, unfinished(all, func(r report.ComparisonReport) bool { return r.Asked }))
 	})
-	_, err = manage.Collect(ctx, c.admin, manage.CollectOptions{AbortUploads: true, AwaitExpiry: true})
+	_, err = topology.Collect(ctx, c.admin, topology.CollectOptions{AbortUploads: true, AwaitExpiry: true})
 	c.must(err)
-	_, err = manage.Compactions(ctx, c.admin, true)
+	_, err = topology.Compactions(ctx, c.admin, true)
 	c.must(err)
 	testwait.Until(c.t, patience, "compaction ends", func() error {
-		all, err := manage.Compactions(ctx, c.admin, false)
+		all, err := topology.Compactions(ctx, c.admin, false)
 		return errors.Join(err, unfinished(all, func(r report.CompactionReport) bool { return r.Asked }))
 	})
 }
 
-func unfinished[T any](all []inspect.ProcessStatus[[]T], running func(T) bool) error {
+func unfinished[T any](all []peer.ProcessStatus[[]T], running func(T) bool) error {
 	for _, p := range all {
 		if p.Is == nil || slices.ContainsFunc(*p.Is, running) {
 			return fmt.Errorf("a node has not finished: %+v", p)

@@ -15,8 +15,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -137,7 +137,7 @@ func TestCopiedPartOutlivesItsSource(t *testing.T) {
 		c.must(err)
 		_, err = u.CopyPart(ctx, 1, from, 0, int64(len(source.content)))
 		c.must(errors.Join(err, from.Close(), c.delete(c.s, source)))
-		_, err = manage.Collect(ctx, c.admin, manage.CollectOptions{AwaitExpiry: true})
+		_, err = topology.Collect(ctx, c.admin, topology.CollectOptions{AwaitExpiry: true})
 		c.must(err)
 		r, err := u.Complete(ctx, nil, client.PutOptions{Lock: retained(client.Compliance, time.Hour)})
 		c.must(err)

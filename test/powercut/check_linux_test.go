@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/bucketcheck"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // recoverItems starts the cluster, and returns the items whose values the model does not allow.
@@ -127,11 +127,11 @@ func (c *cluster) read(ctx context.Context, item string) (string, error) {
 }
 
 func (c *cluster) readLayoutItem(ctx context.Context, item string) (string, error) {
-	l, err := manage.Layout(ctx, c.client)
+	l, err := topology.Layout(ctx, c.client)
 	switch {
 	case err != nil:
 		return "", err
-	case slices.ContainsFunc(l.Backends, func(b manage.LayoutBackend) bool { return b.Dir == c.addedBackend() }):
+	case slices.ContainsFunc(l.Backends, func(b topology.LayoutBackend) bool { return b.Dir == c.addedBackend() }):
 		return present, nil
 	default:
 		return absent, nil
@@ -179,7 +179,7 @@ func (c *cluster) checkSettled() error {
 
 // checkBackends returns an error if a backend reports damage, or has its index in the wrong place.
 func (c *cluster) checkBackends() error {
-	nodes, err := inspect.Nodes(c.t.Context(), c.client)
+	nodes, err := peer.Nodes(c.t.Context(), c.client)
 	if err != nil {
 		return err
 	}

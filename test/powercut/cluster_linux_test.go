@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/probe"
@@ -306,7 +306,7 @@ func (c *cluster) awaitLayout() {
 }
 
 func (c *cluster) checkLayout(ctx context.Context) error {
-	l, err := manage.Layout(ctx, c.client)
+	l, err := topology.Layout(ctx, c.client)
 	if err != nil {
 		return err
 	}

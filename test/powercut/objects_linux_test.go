@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 	"github.com/foci-store/foci/test/process"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -124,9 +124,9 @@ func recordObjects(c *cluster, rng *rand.Rand) {
 func (c *cluster) workAndCompact(workers []worker) {
 	c.work(workers, 24)
 	c.await("each node has compacted a segment", func() error {
-		_, err := manage.Collect(c.t.Context(), c.client, manage.CollectOptions{})
+		_, err := topology.Collect(c.t.Context(), c.client, topology.CollectOptions{})
 		must(c.t, err)
-		nodes, err := manage.Compactions(c.t.Context(), c.client, true)
+		nodes, err := topology.Compactions(c.t.Context(), c.client, true)
 		must(c.t, err)
 		c.work(workers, 4)
 		for _, n := range nodes {

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/test/process"
 )
@@ -79,7 +79,7 @@ func (c *cluster) overwriter(rng *rand.Rand, bucket string) worker {
 }
 
 func (c *cluster) requireCode() {
-	r, err := manage.RedundancyOf(c.t.Context(), c.client.Session(client.SessionOptions{}), "coded")
+	r, err := bucketlayout.RedundancyOf(c.t.Context(), c.client.Session(client.SessionOptions{}), "coded")
 	if err != nil || r.Code != serverCode {
 		c.t.Fatalf("the default redundancy is %+v, want the code %s: %v", r, serverCode, err)
 	}

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 )
 
 // S3User is the key pair that foci user add prints with --json.

@@ -6,12 +6,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // Serving returns nil if every backend accepts requests, and every node has a link to all other nodes.
 func Serving(ctx context.Context, cl *client.Client) error {
-	nodes, err := inspect.Nodes(ctx, cl)
+	nodes, err := peer.Nodes(ctx, cl)
 	if err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func Serving(ctx context.Context, cl *client.Client) error {
 			}
 		}
 	}
-	meshes, err := inspect.Mesh(ctx, cl)
+	meshes, err := peer.Mesh(ctx, cl)
 	for _, p := range meshes {
 		if p.Is == nil {
 			return fmt.Errorf("node %s does not report its links", p.Name)

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testserver"
@@ -98,7 +98,7 @@ func TestMaximumRetention(t *testing.T) {
 		// Declarations have the same default, and keep a maximum that they omit.
 		run(t, c, "quotas: {acme-: {max_retention: 2y}, acme-corp-: {buckets: 3}, new-: {buckets: 1}, old-: {max_retention: 0}}", "apply", "-f", "-")
 		var got []int64
-		for _, q := range manage.PrefixQuotas(c.Client()) {
+		for _, q := range bucketlayout.PrefixQuotas(c.Client()) {
 			got = append(got, q.MaxRetentionDays)
 		}
 		if len(got) != 4 || [4]int64(got) != [4]int64{730, 30, 365, 0} {

@@ -12,16 +12,16 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/objectlock"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/s3/iam"
-	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3op"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -272,7 +272,7 @@ func changes() []change {
 		return o.cl.RemoveBucket(ctx, o.Bucket, client.BucketOptions{})
 	})
 	native("change", "raise the prefix's quota", admin, nil, func(ctx context.Context, o target) error {
-		return manage.SetPrefixQuota(ctx, o.cl, tenantPrefix, manage.PrefixQuotaOptions{Objects: new(int64(1 << 40))})
+		return bucketlayout.SetPrefixQuota(ctx, o.cl, tenantPrefix, bucketlayout.PrefixQuotaOptions{Objects: new(int64(1 << 40))})
 	})
 	for days, allowed := range map[int]kinds{year: admin | writer, tooLong: admin} {
 		native("lock", fmt.Sprintf("extend to %d days", days), allowed, compliant, func(ctx context.Context, o target) error {

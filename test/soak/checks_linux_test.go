@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/bucketcheck"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -64,8 +64,8 @@ func (v *view) backend(d *disk) *report.BackendReport {
 // owns reports whether the layout gives token ranges to a disk.
 func (v *view) owns(d *disk) bool {
 	all := v.layout.Backends
-	i := slices.IndexFunc(all, func(b manage.LayoutBackend) bool { return b.Dir == d.dir })
-	return i >= 0 && slices.ContainsFunc(all, func(b manage.LayoutBackend) bool {
+	i := slices.IndexFunc(all, func(b topology.LayoutBackend) bool { return b.Dir == d.dir })
+	return i >= 0 && slices.ContainsFunc(all, func(b topology.LayoutBackend) bool {
 		return (b.ID == all[i].ID || b.Disk == all[i].ID) && b.Share > 0
 	})
 }
@@ -98,7 +98,7 @@ func (s *soak) usesAllBut(v *view, absent []*disk) error {
 			return err
 		}
 	}
-	if keepers := v.layout.Keepers; len(keepers) != 3 || slices.ContainsFunc(keepers, func(k manage.KeeperStatus) bool { return !k.Up || !k.Joined }) {
+	if keepers := v.layout.Keepers; len(keepers) != 3 || slices.ContainsFunc(keepers, func(k topology.KeeperStatus) bool { return !k.Up || !k.Joined }) {
 		return fmt.Errorf("the keepers are %+v", keepers)
 	}
 	return nil

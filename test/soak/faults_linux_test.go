@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // fault breaks something, and returns when every disk is mounted and every node runs again.
@@ -101,7 +101,7 @@ func (s *soak) mortalNodes() []*node {
 func (s *soak) pickLeader() (picked *node) {
 	s.await("the keepers have a leader", func(v *view) error {
 		keepers := v.layout.Keepers
-		i := slices.IndexFunc(keepers, func(k manage.KeeperStatus) bool { return k.Leader })
+		i := slices.IndexFunc(keepers, func(k topology.KeeperStatus) bool { return k.Leader })
 		if i < 0 {
 			return fmt.Errorf("the keepers are %+v", keepers)
 		}

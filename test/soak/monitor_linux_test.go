@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/test/process"
 )
@@ -69,8 +69,8 @@ func (p *processes) measure() (map[string]resources, error) {
 // view is the cluster's status at about one moment.
 type view struct {
 	began  time.Time
-	nodes  []inspect.NodeStatus
-	layout *manage.LayoutStatus
+	nodes  []peer.NodeStatus
+	layout *topology.LayoutStatus
 }
 
 // run identifies one process of a node. The node's counters start at zero in each process.
@@ -145,8 +145,8 @@ func (s *soak) startMonitor() (stop func()) {
 func (s *soak) observeCluster(ctx context.Context) {
 	v := view{began: time.Now()}
 	var errNodes, errLayout error
-	v.nodes, errNodes = inspect.Nodes(ctx, s.observer)
-	v.layout, errLayout = manage.Layout(ctx, s.observer)
+	v.nodes, errNodes = peer.Nodes(ctx, s.observer)
+	v.layout, errLayout = topology.Layout(ctx, s.observer)
 	if err := errors.Join(errNodes, errLayout); err != nil {
 		if ctx.Err() == nil {
 			s.logf("the status is unavailable: %v", err)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -78,15 +78,15 @@ func TestSoak(t *testing.T) {
 func (s *soak) setUp(addDestination string) {
 	s.observer = s.dial("observer", s.path(adminCredential), s.remotes)
 	testwait.Until(s.t, patience, "the cluster has three keepers", func() error {
-		l, err := manage.Layout(s.t.Context(), s.observer)
+		l, err := topology.Layout(s.t.Context(), s.observer)
 		if err != nil {
 			return err
 		}
-		if len(l.Keepers) != 3 || slices.ContainsFunc(l.Keepers, func(k manage.KeeperStatus) bool { return !k.Joined }) {
+		if len(l.Keepers) != 3 || slices.ContainsFunc(l.Keepers, func(k topology.KeeperStatus) bool { return !k.Joined }) {
 			return fmt.Errorf("the keepers are %+v", l.Keepers)
 		}
 		for _, n := range s.nodes {
-			if !slices.ContainsFunc(l.Keepers, func(k manage.KeeperStatus) bool { return k.Name == n.name }) {
+			if !slices.ContainsFunc(l.Keepers, func(k topology.KeeperStatus) bool { return k.Name == n.name }) {
 				s.elder = n
 			}
 		}

@@ -15,12 +15,12 @@ import (
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/backup/held"
 	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/manage"
-	"github.com/foci-store/foci/internal/remote/apitoken"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/identity/apitoken"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testserver"
 )
@@ -215,7 +215,7 @@ func TestRestoreKeepsSettings(t *testing.T) {
 			if got, want := settings(s), settings(old); !reflect.DeepEqual(got, want) {
 				t.Errorf("%d disks: the settings are %+v, want %+v", disks, got, want)
 			}
-			if code := manage.DefaultErasureOf(s.client); (code != nil && code.Code == "2+2") != (disks == 4) {
+			if code := bucketlayout.DefaultErasureOf(s.client); (code != nil && code.Code == "2+2") != (disks == 4) {
 				t.Errorf("%d disks: the default code is %+v", disks, code)
 			}
 			s.want(200, s.admin, "coded")

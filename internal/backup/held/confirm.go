@@ -9,11 +9,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/restoring"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/identity/apitoken"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/remote/apitoken"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/restoring"
 )
 
 // reason is recorded in the history of the layout.

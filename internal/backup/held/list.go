@@ -12,13 +12,13 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/identity/apitoken"
+	"github.com/foci-store/foci/internal/identity/openid"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/remote/apitoken"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/remote/openid"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/iam"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // Item is an access grant, a rule or a job that waits for a confirmation.

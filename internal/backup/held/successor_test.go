@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/backup/held"
 	"github.com/foci-store/foci/internal/backup/repo"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testserver"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/backup/held"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/testing/testserver"
 )
 

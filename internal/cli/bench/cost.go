@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/usage"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -128,7 +128,7 @@ func (m *meter) reports(ctx context.Context) (nodeReports, error) {
 	const times = 5
 	out := nodeReports{}
 	for range times {
-		nodes, err := inspect.Nodes(ctx, m.client)
+		nodes, err := peer.Nodes(ctx, m.client)
 		if err != nil {
 			return nil, err
 		}

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
 )
 
@@ -14,7 +14,7 @@ import (
 // number of replicas if the layout's addresses place all nodes on this machine, and 1 otherwise. It
 // assumes that nodes on the same machine share a disk.
 func LogsPerDisk(ctx context.Context, cl *client.Client) (int, error) {
-	nodes, err := inspect.Nodes(ctx, cl)
+	nodes, err := peer.Nodes(ctx, cl)
 	if err != nil {
 		return 0, err
 	}

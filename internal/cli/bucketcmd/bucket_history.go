@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/manage"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
 // addHistoryFlags adds --versions and --age to foci bucket set. Call it right after [GroupRequest.extendBucketSet],
@@ -29,7 +29,7 @@ func addHistoryFlags(c *cobra.Command, a *command.App, r *command.Remote, shared
 	f.IntVar(&keep.Versions, "versions", 0, "number of earlier versions to keep for each object")
 	command.DurationVar(f, &keep.Age, "age", 0, "minimum time to keep a version after it is replaced")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		h := manage.HistoryChange{DryRun: shared.DryRun, AcceptDeletion: shared.Yes, Why: command.Invocation()}
+		h := bucketlayout.HistoryChange{DryRun: shared.DryRun, AcceptDeletion: shared.Yes, Why: command.Invocation()}
 		given := client.Retention{Versions: keep.Versions, Age: bucketadmin.DefaultAge}
 		if f.Changed("versions") {
 			h.Versions = &keep.Versions
@@ -51,19 +51,19 @@ func addHistoryFlags(c *cobra.Command, a *command.App, r *command.Remote, shared
 			return err
 		}
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-			return setHistory(ctx, a, h, func(h manage.HistoryChange) (*manage.HistoryPlan, error) {
+			return setHistory(ctx, a, h, func(h bucketlayout.HistoryChange) (*bucketlayout.HistoryPlan, error) {
 				ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 				defer cancel()
-				return manage.SetBucketHistory(ctx, cl, name, h)
+				return bucketlayout.SetBucketHistory(ctx, cl, name, h)
 			})
 		})
 	}
 }
 
 // setHistory asks for confirmation if the change deletes history, sends the change and prints the result.
-func setHistory(ctx context.Context, a *command.App, h manage.HistoryChange, send func(manage.HistoryChange) (*manage.HistoryPlan, error)) error {
+func setHistory(ctx context.Context, a *command.App, h bucketlayout.HistoryChange, send func(bucketlayout.HistoryChange) (*bucketlayout.HistoryPlan, error)) error {
 	if !h.DryRun && !h.AcceptDeletion {
-		switch p, err := send(manage.HistoryChange{Versions: h.Versions, Age: h.Age, DryRun: true}); {
+		switch p, err := send(bucketlayout.HistoryChange{Versions: h.Versions, Age: h.Age, DryRun: true}); {
 		case err != nil:
 			return err
 		case p.Deletes && !a.Interactive():
@@ -102,7 +102,7 @@ func retentionText(r client.Retention) string {
 }
 
 // deletionText says which history a change deletes.
-func deletionText(p *manage.HistoryPlan) string {
+func deletionText(p *bucketlayout.HistoryPlan) string {
 	text := fmt.Sprintf("the change permanently deletes the content of bucket %s that was replaced or removed more than %v ago", p.Bucket, p.To.Age)
 	if p.To.Versions > 0 {
 		text += ", except for " + command.Plural(p.To.Versions, "earlier version") + " of each object"

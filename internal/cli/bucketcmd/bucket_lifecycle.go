@@ -8,11 +8,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
+	"github.com/foci-store/foci/internal/buckets/lifecycle"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/timearg"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
-	"github.com/foci-store/foci/internal/s3/lifecycle"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 	"github.com/foci-store/foci/internal/server/settings"
 )
 

@@ -12,11 +12,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/server/settings"
 )
 
@@ -51,8 +51,8 @@ lock: off, enabled, or the default retention. COMPRESSION appears if a bucket co
 type bucketInfo struct {
 	client.Bucket
 	*client.Usage
-	GroupChange *manage.GroupChange `json:"group_change,omitempty"` // Only stat sets GroupChange.
-	Redundancy  *manage.Redundancy  `json:"redundancy,omitempty"`   // Only stat sets Redundancy.
+	GroupChange *bucketlayout.GroupChange `json:"group_change,omitempty"` // Only stat sets GroupChange.
+	Redundancy  *bucketlayout.Redundancy  `json:"redundancy,omitempty"`   // Only stat sets Redundancy.
 }
 
 // PrintBuckets prints all buckets.
@@ -126,7 +126,7 @@ func codeText(e *client.BucketErasure) string {
 	if e == nil {
 		return "-"
 	}
-	return topology.CodeText(&manage.Redundancy{Code: e.Code, State: e.State})
+	return topology.CodeText(&bucketlayout.Redundancy{Code: e.Code, State: e.State})
 }
 
 // omittedUsage returns the usage of a bucket that [client.Session.Usages] has omitted. An omitted bucket is normally
@@ -227,10 +227,10 @@ func statBucket(ctx context.Context, a *command.App, s *client.Session, name str
 	if err != nil {
 		return err
 	}
-	change := manage.BucketGroupChange(ctx, s.Client(), name)
-	var redundancy *manage.Redundancy
+	change := bucketlayout.BucketGroupChange(ctx, s.Client(), name)
+	var redundancy *bucketlayout.Redundancy
 	if !b.Creating {
-		if r, err := manage.RedundancyOf(ctx, s, name); err != nil {
+		if r, err := bucketlayout.RedundancyOf(ctx, s, name); err != nil {
 			a.Message("cannot determine the redundancy: %v", err)
 		} else {
 			redundancy = &r
@@ -268,7 +268,7 @@ func statBucket(ctx context.Context, a *command.App, s *client.Session, name str
 func sizeText(n int64) string { return fmt.Sprintf("%d (%v)", n, settings.Size(n)) }
 
 // redundancyRows returns the last rows of foci bucket stat, and prints the bucket's problems. The redundancy may be nil.
-func redundancyRows(a *command.App, b *client.Bucket, r *manage.Redundancy) [][]string {
+func redundancyRows(a *command.App, b *client.Bucket, r *bucketlayout.Redundancy) [][]string {
 	if r == nil {
 		return nil
 	}

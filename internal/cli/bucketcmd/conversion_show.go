@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/server/settings"
 )
@@ -44,12 +44,12 @@ func printConversionPlan(a *command.App, p *report.GroupPlan, minSize int64, dry
 }
 
 // isReforming reports whether the replicas are changing the form of their records, while no group joins or leaves.
-func isReforming(c *manage.GroupChange) bool {
+func isReforming(c *bucketlayout.GroupChange) bool {
 	return slices.Contains([]string{"shrink", "expand", "recode"}, c.Stage)
 }
 
 // reformText summarizes a stage for which [isReforming] is true.
-func reformText(c *manage.GroupChange) string {
+func reformText(c *bucketlayout.GroupChange) string {
 	done, waiting := 0, int64(0)
 	for _, w := range c.Backends {
 		if waiting += w.WaitingBytes; w.Done {
@@ -68,7 +68,7 @@ func reformText(c *manage.GroupChange) string {
 	return fmt.Sprintf("stage %s, %d of %d backends done, %v left", c.Stage, done, len(c.Backends), settings.Size(waiting))
 }
 
-func printReformTable(a *command.App, c *manage.GroupChange) error {
+func printReformTable(a *command.App, c *bucketlayout.GroupChange) error {
 	var rows [][]string
 	for _, w := range c.Backends {
 		state := "working"

@@ -13,9 +13,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -62,17 +62,17 @@ func (q *GroupRequest) Run(ctx context.Context, a *command.App, r *command.Remot
 		send := func(dryRun, confirmed bool) (*report.GroupPlan, error) {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 			defer cancel()
-			o := manage.GroupOptions{DryRun: dryRun, AcceptLowerRedundancy: confirmed, ErasureMinSize: q.ErasureMinSize, Why: command.Invocation()}
+			o := bucketlayout.GroupOptions{DryRun: dryRun, AcceptLowerRedundancy: confirmed, ErasureMinSize: q.ErasureMinSize, Why: command.Invocation()}
 			if q.Cancel {
-				return manage.CancelGroupChange(ctx, cl, o)
+				return bucketlayout.CancelGroupChange(ctx, cl, o)
 			}
 			if q.Replicas != 0 {
-				return manage.SetReplicas(ctx, cl, q.Bucket, int(q.Replicas), o)
+				return bucketlayout.SetReplicas(ctx, cl, q.Bucket, int(q.Replicas), o)
 			}
 			if q.Erasure != "" {
-				return manage.SetErasure(ctx, cl, q.Bucket, q.Erasure, q.Groups, o)
+				return bucketlayout.SetErasure(ctx, cl, q.Bucket, q.Erasure, q.Groups, o)
 			}
-			return manage.ChangeGroups(ctx, cl, q.Bucket, q.Groups, o)
+			return bucketlayout.ChangeGroups(ctx, cl, q.Bucket, q.Groups, o)
 		}
 		confirmed := q.Yes
 		if !q.DryRun && !q.Yes {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -28,21 +28,21 @@ func warnOfDamage(ctx context.Context, a *command.App, cl *client.Client) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, namesTimeout)
 	defer cancel()
-	scrubs, _ := manage.Scrubs(ctx, cl, false) // Without the reports, the warning names no object.
+	scrubs, _ := topology.Scrubs(ctx, cl, false) // Without the reports, the warning names no object.
 	a.Message("some objects are damaged, and stay unreadable unless a group has an intact copy: %s", damagedObjects(scrubs))
 }
 
 func hasDamage(ctx context.Context, cl *client.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, damageTimeout)
 	defer cancel()
-	nodes, _ := inspect.Nodes(ctx, cl) // The change has succeeded, and foci doctor reports the damage too.
-	return slices.ContainsFunc(nodes, func(n inspect.NodeStatus) bool {
+	nodes, _ := peer.Nodes(ctx, cl) // The change has succeeded, and foci doctor reports the damage too.
+	return slices.ContainsFunc(nodes, func(n peer.NodeStatus) bool {
 		return n.Node != nil && slices.ContainsFunc(n.Node.Backends, func(b report.BackendReport) bool { return b.Damaged > 0 })
 	})
 }
 
 // damagedObjects names the first damaged objects in the nodes' scrub reports, and the command that lists all damage.
-func damagedObjects(nodes []inspect.ProcessStatus[[]report.ScrubReport]) string {
+func damagedObjects(nodes []peer.ProcessStatus[[]report.ScrubReport]) string {
 	var names []string
 	for _, n := range nodes {
 		if n.Is == nil {

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/server/settings"
@@ -142,7 +142,7 @@ func planNotes(p *report.GroupPlan) []string {
 }
 
 // stageText summarizes the current stage of a change of groups.
-func stageText(c *manage.GroupChange) string {
+func stageText(c *bucketlayout.GroupChange) string {
 	if isReforming(c) {
 		return reformText(c)
 	}
@@ -158,7 +158,7 @@ func stageText(c *manage.GroupChange) string {
 }
 
 // obstacles returns a message for each reason that delays a change of groups.
-func obstacles(c *manage.GroupChange) (all []string) {
+func obstacles(c *bucketlayout.GroupChange) (all []string) {
 	stuck := false
 	for _, w := range c.Backends {
 		stuck = stuck || w.Stuck
@@ -181,7 +181,7 @@ func obstacles(c *manage.GroupChange) (all []string) {
 }
 
 // PrintGroupChange prints the progress of a change of groups or a conversion.
-func PrintGroupChange(a *command.App, c *manage.GroupChange) error {
+func PrintGroupChange(a *command.App, c *bucketlayout.GroupChange) error {
 	text := stageText(c)
 	if len(c.Absent) > 0 && !c.Automatic {
 		text += "; this stage does not wait for groups " + layout.GroupList(c.Absent)
@@ -228,7 +228,7 @@ func FollowGroups(ctx context.Context, a *command.App, cl *client.Client, p *rep
 			a.Message("%s", text)
 		}
 	}
-	err := manage.WaitForGroups(ctx, cl, p, func(c *manage.GroupChange, err error) {
+	err := bucketlayout.WaitForGroups(ctx, cl, p, func(c *bucketlayout.GroupChange, err error) {
 		if err != nil {
 			once("waiting for any node to respond")
 			return

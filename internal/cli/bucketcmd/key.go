@@ -16,8 +16,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/base/keyring"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -178,7 +178,7 @@ func keyList(a *command.App) *cobra.Command {
 }
 
 func listKeys(ctx context.Context, a *command.App, cl *client.Client) error {
-	keys, err := manage.MasterKeys(ctx, cl)
+	keys, err := bucketlayout.MasterKeys(ctx, cl)
 	if err != nil {
 		return err
 	}
@@ -236,15 +236,17 @@ backups from before the rotation. This command needs an administrator credential
 }
 
 func rotateKey(ctx context.Context, a *command.App, cl *client.Client, name string) error {
-	before, err := manage.MasterKeys(ctx, cl)
+	before, err := bucketlayout.MasterKeys(ctx, cl)
 	if err != nil {
 		return err
 	}
-	now, err := manage.RotateMasterKey(ctx, cl, name, command.Invocation())
+	now, err := bucketlayout.RotateMasterKey(ctx, cl, name, command.Invocation())
 	if err != nil {
 		return err
 	}
-	changed := !slices.ContainsFunc(before, func(k manage.MasterKey) bool { return k.KeyFingerprint == now && k.State == manage.KeyInUse })
+	changed := !slices.ContainsFunc(before, func(k bucketlayout.MasterKey) bool {
+		return k.KeyFingerprint == now && k.State == bucketlayout.KeyInUse
+	})
 	result := struct {
 		report.KeyFingerprint
 		Changed bool `json:"changed"`

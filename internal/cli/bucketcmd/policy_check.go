@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // policyWarning is a line of foci policy check --json.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/identity/openid"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/remote/openid"
-	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // providerFlags holds the flags that foci provider add and set share.

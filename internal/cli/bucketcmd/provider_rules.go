@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/remote/openid"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/identity/openid"
 )
 
 // parseRule parses the arguments ROLE [CLAIM=VALUE...].

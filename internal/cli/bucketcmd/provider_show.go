@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/identity/openid"
 )
 
 // providerLine is the output of foci provider ls --json and show --json for one provider.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/objectlock"
-	"github.com/foci-store/foci/internal/manage"
 )
 
 func quotaCommand(a *command.App) *cobra.Command {
@@ -37,7 +37,7 @@ These commands need an administrator credential.
 
 func quotaSet(a *command.App) *cobra.Command {
 	var r command.Remote
-	var given manage.PrefixQuota
+	var given bucketlayout.PrefixQuota
 	c := &cobra.Command{
 		Use:   "set PREFIX",
 		Short: "Set or change the quota of a prefix",
@@ -67,14 +67,14 @@ bucket then counts towards every quota that it matches.
 			}
 			return limit
 		}
-		o := manage.PrefixQuotaOptions{Bytes: ifChanged("bytes", &given.Bytes), Objects: ifChanged("objects", &given.Objects), Buckets: ifChanged("buckets", &given.Buckets)}
+		o := bucketlayout.PrefixQuotaOptions{Bytes: ifChanged("bytes", &given.Bytes), Objects: ifChanged("objects", &given.Objects), Buckets: ifChanged("buckets", &given.Buckets)}
 		o.MaxRetentionDays = ifChanged("max-retention", &given.MaxRetentionDays)
-		if o == (manage.PrefixQuotaOptions{}) {
+		if o == (bucketlayout.PrefixQuotaOptions{}) {
 			return command.Usagef("nothing to change: give --bytes, --objects, --buckets or --max-retention")
 		}
 		o.AcceptOverlap, o.Why = *acceptsOverlap, command.Invocation()
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-			if err := manage.SetPrefixQuota(ctx, cl, args[0], o); err != nil {
+			if err := bucketlayout.SetPrefixQuota(ctx, cl, args[0], o); err != nil {
 				return err
 			}
 			return printQuotas(ctx, a, cl, args[0])
@@ -107,7 +107,7 @@ func quotaList(a *command.App) *cobra.Command {
 }
 
 func printQuotas(ctx context.Context, a *command.App, cl *client.Client, prefixes ...string) error {
-	all, err := manage.PrefixUsages(ctx, cl.Session(client.SessionOptions{}), prefixes...)
+	all, err := bucketlayout.PrefixUsages(ctx, cl.Session(client.SessionOptions{}), prefixes...)
 	if err != nil {
 		return fmt.Errorf("reading the use of the quotas: %w", err)
 	}
@@ -149,10 +149,10 @@ func quotaRemove(a *command.App) *cobra.Command {
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-			if err := manage.RemovePrefixQuota(ctx, cl, args[0], command.Invocation()); err != nil {
+			if err := bucketlayout.RemovePrefixQuota(ctx, cl, args[0], command.Invocation()); err != nil {
 				return err
 			}
-			return a.Print(manage.PrefixQuota{Prefix: args[0]}, func() error { return a.Line("the quota of prefix %s was removed", args[0]) })
+			return a.Print(bucketlayout.PrefixQuota{Prefix: args[0]}, func() error { return a.Line("the quota of prefix %s was removed", args[0]) })
 		})
 	}
 	r.Add(a, c)

@@ -6,9 +6,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/server/settings"
 )
@@ -20,7 +20,7 @@ type Replicas int
 func (r *Replicas) Set(text string) error {
 	n, err := strconv.Atoi(text)
 	if text == "default" {
-		n = manage.DefaultReplicas
+		n = bucketlayout.DefaultReplicas
 	} else if err != nil || n < 1 || n > foci.MaxGroups {
 		return fmt.Errorf("want 1 to %d replicas", foci.MaxGroups)
 	}
@@ -63,7 +63,7 @@ func subjectOf(bucket string) string {
 	switch bucket {
 	case "":
 		return "the cluster"
-	case manage.DefaultBucket:
+	case bucketlayout.DefaultBucket:
 		return "the default redundancy"
 	}
 	return "bucket " + bucket

@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/timearg"
-	"github.com/foci-store/foci/internal/remote/apitoken"
+	"github.com/foci-store/foci/internal/identity/apitoken"
 )
 
 func tokenCommand(a *command.App) *cobra.Command {

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // lockoutTimeout limits the check of the S3 secrets, so that the check does not delay a diagnosis when the
@@ -18,7 +18,7 @@ const lockoutTimeout = 3 * time.Second
 
 // LockedOutUsers returns the S3 users whose secrets the nodes cannot decrypt. Only an administrator may
 // read the users, so the result is empty for other credentials.
-func LockedOutUsers(ctx context.Context, a *command.App, cl *client.Client, nodes []inspect.NodeStatus) []string {
+func LockedOutUsers(ctx context.Context, a *command.App, cl *client.Client, nodes []peer.NodeStatus) []string {
 	names, err := account.Users{Session: cl.Session(client.SessionOptions{Timeout: lockoutTimeout})}.LockedOut(ctx, nodes)
 	if err != nil && !errors.Is(err, foci.Denied) {
 		a.Message("the secrets of S3 users were not checked: %v", err)

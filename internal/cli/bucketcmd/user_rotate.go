@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/s3/delivery"
 )
 

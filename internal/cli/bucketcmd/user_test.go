@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // FuzzSecretFile checks that a secret stays the same when only line ends follow it.

@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
@@ -18,11 +17,11 @@ import (
 )
 
 // statusWhen runs foci status until done accepts the result.
-func (c *faultyCluster) statusWhen(what string, done func(*checkup.Summary) bool) (s *checkup.Summary) {
+func (c *faultyCluster) statusWhen(what string, done func(*doctor.Summary) bool) (s *doctor.Summary) {
 	c.t.Helper()
 	clitest.Until(c.t, what, func() error {
 		_, out, errs := c.try("status --json", "")
-		s = new(checkup.Summary)
+		s = new(doctor.Summary)
 		if json.Unmarshal([]byte(out), s) != nil || !done(s) {
 			return fmt.Errorf("%s%s", out, errs)
 		}
@@ -34,7 +33,7 @@ func (c *faultyCluster) statusWhen(what string, done func(*checkup.Summary) bool
 // revocation waits for the note of an accepted risk, and returns the command in its remedy.
 func (c *faultyCluster) revocation() (line string) {
 	c.t.Helper()
-	c.statusWhen("an accepted risk", func(s *checkup.Summary) bool {
+	c.statusWhen("an accepted risk", func(s *doctor.Summary) bool {
 		for _, n := range s.Notes {
 			if n.Accepted {
 				line = advisedCommand(&n, "run foci ")
@@ -82,7 +81,7 @@ func TestSingleMachineAsAdvised(t *testing.T) {
 		c.put("photos/kept", keptContent)
 		c.foci(c.advised("store three copies with"))
 		c.awaitFinding("")
-		c.statusWhen("a note about the machine", func(s *checkup.Summary) bool { return strings.Contains(fmt.Sprint(s.Notes), "the only storage node") })
+		c.statusWhen("a note about the machine", func(s *doctor.Summary) bool { return strings.Contains(fmt.Sprint(s.Notes), "the only storage node") })
 		c.prints("get --read all photos/kept", keptContent)
 	})
 }
@@ -98,21 +97,21 @@ func TestStatusFigures(t *testing.T) {
 			c.foci("bucket create only" + g + " --groups " + g)
 			c.put("only"+g+"/key", "12345")
 		}
-		hasContent := func(s *checkup.Summary) bool {
+		hasContent := func(s *doctor.Summary) bool {
 			u := s.Capacity.UserData
 			return u != nil && u.FileSystemBytes > 0 && *u == status.Content{Objects: 3, Bytes: int64(len(keptContent) + 10), FileSystemBytes: u.FileSystemBytes}
 		}
-		replicated := c.statusWhen("the users' objects", func(s *checkup.Summary) bool { return hasContent(s) && s.Capacity.Room != nil }).Capacity
+		replicated := c.statusWhen("the users' objects", func(s *doctor.Summary) bool { return hasContent(s) && s.Capacity.Room != nil }).Capacity
 		if replicated.Objects <= 3 || replicated.Room.Redundancy != "3 replicas" {
 			t.Errorf("got %+v with %+v; the field objects must still include Foci's own records", replicated, replicated.Room)
 		}
 		c.foci("layout erasure 2+1 --yes")
-		c.statusWhen("twice the room", func(s *checkup.Summary) bool {
+		c.statusWhen("twice the room", func(s *doctor.Summary) bool {
 			r := s.Capacity.Room
 			return r != nil && r.Redundancy == "code 2+1" && r.Total > replicated.Room.Total*19/10 && r.Total < replicated.Room.Total*21/10
 		})
 		c.check(c.Stop(2))
-		c.statusWhen("an unknown room", func(s *checkup.Summary) bool { return hasContent(s) && s.Capacity.Room == nil })
+		c.statusWhen("an unknown room", func(s *doctor.Summary) bool { return hasContent(s) && s.Capacity.Room == nil })
 	})
 }
 

@@ -9,11 +9,11 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/identity/openid"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/remote/destination"
-	"github.com/foci-store/foci/internal/remote/openid"
-	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // secretsWait limits how long a starting node waits for the list of the secrets that were encrypted with a lost key.
@@ -61,7 +61,7 @@ const reissueAdvice = "give each mount and client a new credential with foci cli
 
 // lockedSecrets returns a remedy for each stored secret that the nodes cannot decrypt.
 func lockedSecrets(ctx context.Context, cl *client.Client) ([]string, error) {
-	nodes, err := inspect.Nodes(ctx, cl)
+	nodes, err := peer.Nodes(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
@@ -69,11 +69,11 @@ func lockedSecrets(ctx context.Context, cl *client.Client) ([]string, error) {
 }
 
 // secretsUnknownTo returns a remedy for each stored secret that the given nodes cannot decrypt.
-func secretsUnknownTo(ctx context.Context, cl *client.Client, nodes []inspect.NodeStatus) (remedies []string, err error) {
+func secretsUnknownTo(ctx context.Context, cl *client.Client, nodes []peer.NodeStatus) (remedies []string, err error) {
 	s := cl.Session(client.SessionOptions{})
 	users := account.Users{Session: s}
 	for _, kind := range []struct {
-		list   func(context.Context, []inspect.NodeStatus) ([]string, error)
+		list   func(context.Context, []peer.NodeStatus) ([]string, error)
 		remedy string
 	}{
 		{users.LockedOut, "user NAME needs a new secret: foci user rotate-secret NAME --only"},

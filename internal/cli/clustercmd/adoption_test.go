@@ -12,7 +12,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/server/container"
 	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/testing/bubble"

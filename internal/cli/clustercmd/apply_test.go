@@ -11,9 +11,9 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/keyring"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/provision"
-	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"

@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -281,7 +280,7 @@ func TestListingFindsAnUnreportedOutage(t *testing.T) {
 		cl, err := client.Dial(t.Context(), client.Config{Network: bubble.Net(t), Remotes: c.Addrs})
 		c.check(err)
 		defer cl.Close()
-		var o *checkup.Observation
+		var o *doctor.Observation
 		await := func(want string, observe func()) {
 			clitest.Until(t, want, func() error {
 				observe()
@@ -292,10 +291,10 @@ func TestListingFindsAnUnreportedOutage(t *testing.T) {
 			})
 		}
 		await(allAvailable, func() {
-			o, err = checkup.Observe(t.Context(), cl, checkup.Options{})
+			o, err = doctor.Observe(t.Context(), cl, doctor.Options{})
 			c.check(err)
 		})
 		c.restartAfter(2, os.RemoveAll)
-		await("listings fail", func() { o.Records = checkup.ReadRecords(t.Context(), cl, o.Snapshot, o.Nodes) })
+		await("listings fail", func() { o.Records = doctor.ReadRecords(t.Context(), cl, o.Snapshot, o.Nodes) })
 	})
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/server/settings"
@@ -54,11 +53,11 @@ share is the disk's part of all automatically placed replicas and shards.
   # Print one JSON object per backend
   foci backend ls --json`,
 	}, func(ctx context.Context, cl *client.Client) error {
-		l, err := manage.Layout(ctx, cl)
+		l, err := topology.Layout(ctx, cl)
 		if err != nil {
 			return err
 		}
-		nodes, err := inspect.Nodes(ctx, cl)
+		nodes, err := peer.Nodes(ctx, cl)
 		if err != nil {
 			return err
 		}
@@ -78,7 +77,7 @@ share is the disk's part of all automatically placed replicas and shards.
 			objects, bytes, dir := "-", "-", "-"
 			if r := s.Report; r != nil {
 				objects, bytes, dir = strconv.FormatUint(r.Objects, 10), settings.Size(r.Bytes).String(), r.Dir
-			} else if s.State == manage.BackendVacant && s.Dir != "" {
+			} else if s.State == topology.BackendVacant && s.Dir != "" {
 				dir = s.Dir
 			}
 			state := stateText(s.State, s.Report)
@@ -137,7 +136,7 @@ has no [[backend]] entries, the backend is created inside the node's directory.
   # Give the disk twice the default weight, and wait until its data has arrived
   foci backend add n2 --group 2 --dir /disk2/foci --weight 200 --wait`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
-	}, func(_ context.Context, _ *client.Client, l *manage.LayoutStatus, args []string) (*topology.Request, error) {
+	}, func(_ context.Context, _ *client.Client, l *topology.LayoutStatus, args []string) (*topology.Request, error) {
 		disk, err := flags.disk(l, dir)
 		if err != nil {
 			return nil, err
@@ -177,8 +176,8 @@ func (*weightFlag) Type() string { return "weight" }
 
 // changeBackend turns c into a layout change command for the backend named by its first argument.
 // fillRequest fills in the request and receives the remaining arguments.
-func changeBackend(a *command.App, c *cobra.Command, fillRequest func(b *manage.LayoutBackend, q *topology.Request, args []string) error) *cobra.Command {
-	return layoutChangeCommand(a, c, func(_ context.Context, _ *client.Client, l *manage.LayoutStatus, args []string) (*topology.Request, error) {
+func changeBackend(a *command.App, c *cobra.Command, fillRequest func(b *topology.LayoutBackend, q *topology.Request, args []string) error) *cobra.Command {
+	return layoutChangeCommand(a, c, func(_ context.Context, _ *client.Client, l *topology.LayoutStatus, args []string) (*topology.Request, error) {
 		b, err := topology.FindBackend(l, args[0])
 		if err != nil {
 			return nil, err
@@ -204,7 +203,7 @@ remaining disks are too few for a bucket, or have too little room.
   # Remove the backend without a prompt, and wait until it is gone
   foci backend remove 3f1c --yes --wait`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
-	}, func(_ context.Context, _ *client.Client, l *manage.LayoutStatus, args []string) (*topology.Request, error) {
+	}, func(_ context.Context, _ *client.Client, l *topology.LayoutStatus, args []string) (*topology.Request, error) {
 		return topology.RemoveBackend(l, args[0])
 	})
 }
@@ -219,7 +218,7 @@ its weight.
   # Set half the default weight, and wait until the objects have moved
   foci backend weight 3f1c 50 --wait`,
 		Args: command.UsageArgs(cobra.ExactArgs(2)),
-	}, func(b *manage.LayoutBackend, q *topology.Request, args []string) error {
+	}, func(b *topology.LayoutBackend, q *topology.Request, args []string) error {
 		var w weightFlag
 		if err := w.Set(args[0]); err != nil {
 			return command.Usagef("weight %.80q: %w; to remove a backend, use foci backend remove", args[0], err)
@@ -240,7 +239,7 @@ happen to be on one disk. The backend's share stays the same.
   # Preview what would move
   foci backend ids 3f1c --dry-run`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
-	}, func(b *manage.LayoutBackend, q *topology.Request, _ []string) error {
+	}, func(b *topology.LayoutBackend, q *topology.Request, _ []string) error {
 		q.Redraw = []foci.BackendID{b.ID}
 		return nil
 	})
@@ -260,7 +259,7 @@ removed, the node stays too.
   # Cancel the move to backend 3f1c
   foci backend cancel 3f1c`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
-	}, func(b *manage.LayoutBackend, q *topology.Request, _ []string) error {
+	}, func(b *topology.LayoutBackend, q *topology.Request, _ []string) error {
 		q.Cancel = b.ID
 		return nil
 	})
@@ -286,7 +285,7 @@ If too few of the other replicas respond, use foci node remove --accept-loss.
   # Declare the backend lost, and wait until the takeover has finished
   foci backend lost 3f1c --yes --wait`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
-	}, func(b *manage.LayoutBackend, q *topology.Request, _ []string) error {
+	}, func(b *topology.LayoutBackend, q *topology.Request, _ []string) error {
 		q.GiveUp = b.ID
 		q.Warning = fmt.Sprintf("this declares backend %s of node %s permanently lost", b.ID.Short(), b.Name)
 		only := fmt.Sprintf("stored only in group %d", b.Group)
@@ -318,10 +317,10 @@ replace newer content.
   # Refill the backend without a prompt, and wait until it is complete
   foci backend refill 3f1c --yes --wait`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
-	}, func(b *manage.LayoutBackend, q *topology.Request, _ []string) error {
+	}, func(b *topology.LayoutBackend, q *topology.Request, _ []string) error {
 		q.Refill, q.AcceptLoss, q.Merge = b.ID, accept, merge
 		q.Warning = fmt.Sprintf("this abandons the previous directory of backend %s of node %s", b.ID.Short(), b.Name)
-		if b.Healing == manage.BackendVacant {
+		if b.Healing == topology.BackendVacant {
 			q.Warning += ", and erases any old data on its disk"
 		}
 		if merge {

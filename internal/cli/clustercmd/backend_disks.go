@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
@@ -31,7 +30,7 @@ func (d *diskFlags) add(c *cobra.Command) {
 }
 
 // disk validates the flags for a cluster.
-func (d *diskFlags) disk(l *manage.LayoutStatus, dir string) (topology.Disk, error) {
+func (d *diskFlags) disk(l *topology.LayoutStatus, dir string) (topology.Disk, error) {
 	limit, err := layout.ParseLimit(d.limit)
 	switch {
 	case err != nil:
@@ -59,7 +58,7 @@ is at or above its limit. This command needs automatic placement.
   # Use the whole disk
   foci backend limit 3f1c none`,
 		Args: command.UsageArgs(cobra.ExactArgs(2)),
-	}, func(b *manage.LayoutBackend, q *topology.Request, args []string) error {
+	}, func(b *topology.LayoutBackend, q *topology.Request, args []string) error {
 		limit, err := layout.ParseLimit(args[0])
 		if err != nil {
 			return command.Usagef("%w; to remove the limit, write none", err)
@@ -70,7 +69,7 @@ is at or above its limit. This command needs automatic placement.
 }
 
 // shareOfDisk returns a planned disk's fraction of all planned slots.
-func shareOfDisk(l *manage.LayoutStatus, disk foci.BackendID) float64 {
+func shareOfDisk(l *topology.LayoutStatus, disk foci.BackendID) float64 {
 	var own, all float64
 	for i := range l.Backends {
 		b := &l.Backends[i]
@@ -86,10 +85,10 @@ func shareOfDisk(l *manage.LayoutStatus, disk foci.BackendID) float64 {
 
 // backendColumns returns the first columns of a table of backends or disks, and a function that fills them. The table
 // has columns only for the kinds of placement that the cluster uses.
-func backendColumns(l *manage.LayoutStatus) (header string, cells func(*manage.LayoutBackend) []string) {
-	isManual := func(b manage.LayoutBackend) bool { return !l.Automatic || b.Disk.IsZero() }
+func backendColumns(l *topology.LayoutStatus) (header string, cells func(*topology.LayoutBackend) []string) {
+	isManual := func(b topology.LayoutBackend) bool { return !l.Automatic || b.Disk.IsZero() }
 	hasGroups := slices.ContainsFunc(l.Backends, isManual)
-	hasSizes := l.Automatic || slices.ContainsFunc(l.Backends, func(b manage.LayoutBackend) bool { return b.Limit != 0 })
+	hasSizes := l.Automatic || slices.ContainsFunc(l.Backends, func(b topology.LayoutBackend) bool { return b.Limit != 0 })
 	header = "DISK NODE"
 	if hasGroups {
 		header = "BACKEND NODE GROUP WEIGHT"
@@ -103,7 +102,7 @@ func backendColumns(l *manage.LayoutStatus) (header string, cells func(*manage.L
 		}
 		return display.Size(bytes).String()
 	}
-	return header + " SHARE", func(b *manage.LayoutBackend) []string {
+	return header + " SHARE", func(b *topology.LayoutBackend) []string {
 		group, weight, share := strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), b.Share
 		if !isManual(*b) {
 			group, weight, share = "auto", "-", shareOfDisk(l, b.ID)

@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/extract"
-	"github.com/foci-store/foci/internal/s3/ssec"
+	"github.com/foci-store/foci/internal/s3proto/ssec"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
@@ -93,7 +92,7 @@ func TestPlainBackupsAsAdvised(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, disk := startWithBackupDisk(t, 1)
 		plainNotes := func() []doctor.Finding {
-			var s checkup.Summary
+			var s doctor.Summary
 			out, _ := clitest.MustRun(t, "status", "--json")
 			succeed(t, json.Unmarshal([]byte(out), &s))
 			return slices.DeleteFunc(s.Notes, func(f doctor.Finding) bool { return f.Code != doctor.BackupPlain })

@@ -19,7 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/server/container"
@@ -215,7 +215,7 @@ pairs that depend on that key stop working.
 const keyPoll = 500 * time.Millisecond
 
 // nodesCheck returns an error of the kind NotReady if the operator has to wait.
-type nodesCheck func(context.Context, *client.Client, []inspect.NodeStatus) error
+type nodesCheck func(context.Context, *client.Client, []peer.NodeStatus) error
 
 // awaitNodes waits until every node has the file's two keys in the same order, and until the optional check succeeds.
 func (f *keyFile) awaitNodes(ctx context.Context, a *command.App, r *command.Remote, check nodesCheck) error {
@@ -225,16 +225,16 @@ func (f *keyFile) awaitNodes(ctx context.Context, a *command.App, r *command.Rem
 	}
 	want := keys.PublicSealingKeys(time.Now())
 	look := func(ctx context.Context, cl *client.Client) error {
-		nodes, err := inspect.Nodes(ctx, cl)
+		nodes, err := peer.Nodes(ctx, cl)
 		if err != nil {
 			return err
 		}
-		guests, err := inspect.Guests(ctx, cl)
+		guests, err := peer.Guests(ctx, cl)
 		if err != nil {
 			return err
 		}
 		// A gateway that stores no data has the key too. A program that has joined as a node client reports no keys.
-		gateways := slices.DeleteFunc(guests, func(n inspect.NodeStatus) bool { return n.Node == nil || len(n.Node.SealingKeys) == 0 })
+		gateways := slices.DeleteFunc(guests, func(n peer.NodeStatus) bool { return n.Node == nil || len(n.Node.SealingKeys) == 0 })
 		for _, n := range slices.Concat(nodes, gateways) {
 			if n.Node == nil || !slices.EqualFunc(n.Node.SealingKeys, want, slices.Equal) {
 				return &foci.Error{Kind: foci.NotReady, Msg: "node " + n.Name + " is down, or has other keys than " + f.Path, Fix: "copy the file to that node, and start the node"}
@@ -258,7 +258,7 @@ func (f *keyFile) awaitNodes(ctx context.Context, a *command.App, r *command.Rem
 }
 
 // checkResealed fails if the nodes can decrypt some stored secrets only with their second key.
-func checkResealed(ctx context.Context, cl *client.Client, nodes []inspect.NodeStatus) error {
+func checkResealed(ctx context.Context, cl *client.Client, nodes []peer.NodeStatus) error {
 	s := cl.Session(client.SessionOptions{})
 	lostNow, err := sealing.LostKeys(ctx, s, nodes)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/server/settings"
 )
@@ -56,7 +56,7 @@ Except with --status, the command needs an administrator credential.
 }
 
 func compactionTask(c *client.Client) task[report.CompactionReport] {
-	return task[report.CompactionReport]{client: c, requestReports: manage.Compactions, add: addCompaction, run: func(r *report.CompactionReport) taskRun {
+	return task[report.CompactionReport]{client: c, requestReports: topology.Compactions, add: addCompaction, run: func(r *report.CompactionReport) taskRun {
 		return taskRun{backend: r.Backend, requested: r.Asked, ended: r.Ended, errorText: &r.Error}
 	}}
 }
@@ -77,7 +77,7 @@ func addCompaction(sum, r *report.CompactionReport) {
 // freeDeleted frees the chunks of deleted and replaced objects, so that compaction finds them as garbage. It does not
 // report a node that fails to respond, because the compaction reports that node.
 func freeDeleted(ctx context.Context, a *command.App, c *client.Client) error {
-	all, err := manage.Collect(ctx, c, manage.CollectOptions{DeletedOnly: true})
+	all, err := topology.Collect(ctx, c, topology.CollectOptions{DeletedOnly: true})
 	for _, p := range all {
 		if err == nil && p.Is != nil && p.Is.Blocked > 0 {
 			a.Message("node %s: some large objects could not be freed: %s", p.Name, p.Is.Why)
@@ -98,7 +98,7 @@ func runCompact(ctx context.Context, a *command.App, c *client.Client, s *compac
 		return err
 	}
 	if s.node != "" {
-		all = slices.DeleteFunc(all, func(p inspect.ProcessStatus[[]report.CompactionReport]) bool { return p.Name != s.node })
+		all = slices.DeleteFunc(all, func(p peer.ProcessStatus[[]report.CompactionReport]) bool { return p.Name != s.node })
 	}
 	t.names = readDiskNames(ctx, a, c)
 	row := func(node string, r *report.CompactionReport) []string { return compactRow(a, t.names, node, r) }

@@ -13,9 +13,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -50,7 +51,7 @@ func (s *defaultsServer) check(err error) {
 
 // layout returns the newest layout.
 func (s *defaultsServer) layout() *layout.Snapshot {
-	status, err := manage.Layout(s.t.Context(), s.cl)
+	status, err := topology.Layout(s.t.Context(), s.cl)
 	s.check(err)
 	p := peer.Of(s.cl)
 	s.check(p.AwaitLayout(s.t.Context(), status.Epoch, p.Now()+time.Minute))
@@ -97,7 +98,7 @@ func (s *defaultsServer) wantSpace(code string, perByte float64, buckets ...stri
 	s.t.Helper()
 	for _, bucket := range buckets {
 		clitest.Until(s.t, "the redundancy of "+bucket, func() error {
-			r, err := manage.RedundancyOf(s.t.Context(), s.session, bucket)
+			r, err := bucketlayout.RedundancyOf(s.t.Context(), s.session, bucket)
 			if err == nil && (r.Code != code || r.DiskPerByte < perByte-0.05 || r.DiskPerByte > perByte+0.05) {
 				err = fmt.Errorf("got %+v, want code %q and %v bytes per byte", r, code, perByte)
 			}

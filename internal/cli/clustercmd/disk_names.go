@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
@@ -34,7 +33,7 @@ func readDiskNames(ctx context.Context, a *command.App, c *client.Client) diskNa
 	}
 	ctx, cancel := context.WithTimeout(ctx, pathWait)
 	defer cancel()
-	nodes, _ := inspect.Nodes(ctx, c) // If a node does not respond, its disks are named by their IDs.
+	nodes, _ := peer.Nodes(ctx, c) // If a node does not respond, its disks are named by their IDs.
 	return diskNames{peer.Of(c).Layout(), topology.ReportsByID(nodes)}
 }
 

@@ -9,12 +9,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/upload"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
-	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/server/settings"
 )
 
@@ -79,7 +79,7 @@ func (r *gcResult) problem(format string, args ...any) {
 }
 
 // addCollections adds the nodes' reports to r.
-func (r *gcResult) addCollections(all []inspect.ProcessStatus[report.CollectionReport]) {
+func (r *gcResult) addCollections(all []peer.ProcessStatus[report.CollectionReport]) {
 	for _, p := range all {
 		if p.Is == nil {
 			r.problem("node %s: %s", p.Name, p.Error)
@@ -108,7 +108,7 @@ func runGC(ctx context.Context, a *command.App, c *client.Client, s *gcFlags) er
 		r.problem("not all trash was emptied: %v", err)
 	}
 	emptied()
-	all, err := manage.Collect(ctx, c, manage.CollectOptions{AbortUploads: s.abort, AbortOlderThan: s.abortAge, AwaitExpiry: s.awaitExpiry, Progress: gcProgress(a)})
+	all, err := topology.Collect(ctx, c, topology.CollectOptions{AbortUploads: s.abort, AbortOlderThan: s.abortAge, AwaitExpiry: s.awaitExpiry, Progress: gcProgress(a)})
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ const (
 )
 
 // addCompactions adds the disk space that compaction reclaimed between two reports.
-func (r *gcResult) addCompactions(before, after []inspect.ProcessStatus[[]report.CompactionReport]) {
+func (r *gcResult) addCompactions(before, after []peer.ProcessStatus[[]report.CompactionReport]) {
 	net := func(c *report.CompactionReport) uint64 { return c.Freed - min(c.Copied, c.Freed) }
 	earlier := map[foci.BackendID]uint64{}
 	for _, p := range before {
@@ -185,9 +185,9 @@ func printGC(a *command.App, r *gcResult, s *gcFlags) error {
 const gcProgressEvery = 5 * time.Second
 
 // gcProgress returns a function that prints the progress of a collection.
-func gcProgress(a *command.App) func([]inspect.ProcessStatus[report.CollectionReport]) {
+func gcProgress(a *command.App) func([]peer.ProcessStatus[report.CollectionReport]) {
 	last, announced := time.Now(), false
-	return func(all []inspect.ProcessStatus[report.CollectionReport]) {
+	return func(all []peer.ProcessStatus[report.CollectionReport]) {
 		var r gcResult
 		var until time.Time
 		r.addCollections(all)

@@ -3,7 +3,7 @@ package clustercmd
 import (
 	"testing"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -14,7 +14,7 @@ func TestGCFailsIfAFullDiskHoldsGarbage(t *testing.T) {
 		{Log: 500 << 20, Live: 450 << 20}:                  false,
 	} {
 		var r gcResult
-		r.addCompactions(nil, []inspect.ProcessStatus[[]report.CompactionReport]{{Is: &[]report.CompactionReport{compaction}}})
+		r.addCompactions(nil, []peer.ProcessStatus[[]report.CompactionReport]{{Is: &[]report.CompactionReport{compaction}}})
 		if (len(r.Problems) > 0) != fails {
 			t.Errorf("%+v: got the problems %q", compaction, r.Problems)
 		}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // shownActions is the number of recent actions that foci healing prints as a table.
@@ -40,7 +40,7 @@ Healing is on in a new cluster. If a release before 0.6.0 created the cluster, r
   # Wait four hours for a node before rebuilding its data
   foci healing set --node-delay 4h`,
 	}, func(ctx context.Context, cl *client.Client) error {
-		s, err := manage.Healing(ctx, cl)
+		s, err := topology.Healing(ctx, cl)
 		if err != nil {
 			return err
 		}
@@ -50,7 +50,7 @@ Healing is on in a new cluster. If a release before 0.6.0 created the cluster, r
 	return c
 }
 
-func printHealing(a *command.App, s *manage.HealingStatus) error {
+func printHealing(a *command.App, s *topology.HealingStatus) error {
 	if s.Error != "" {
 		a.Message("healing cannot change the layout now: %s", s.Error)
 	}
@@ -104,7 +104,7 @@ func formatRemaining(d time.Duration) string {
 	return (d + time.Second - 1).Truncate(time.Second).String()
 }
 
-func printPolicy(a *command.App, p manage.HealingPolicy) error {
+func printPolicy(a *command.App, p topology.HealingPolicy) error {
 	state := "off"
 	if p.Enabled {
 		state = "on"
@@ -112,7 +112,7 @@ func printPolicy(a *command.App, p manage.HealingPolicy) error {
 	return a.Line("healing is %s: disk delay %v, node delay %v, margin %d%%", state, p.DiskDelay, p.NodeDelay, p.Margin)
 }
 
-func printMaintenance(a *command.App, all []manage.Maintenance) (err error) {
+func printMaintenance(a *command.App, all []topology.Maintenance) (err error) {
 	for _, m := range all {
 		err = cmp.Or(err, a.Line("%s is in maintenance for another %s", maintenanceSubject(m.Node), formatRemaining(m.Remaining)))
 	}
@@ -120,7 +120,7 @@ func printMaintenance(a *command.App, all []manage.Maintenance) (err error) {
 }
 
 // healingChangeCommand turns c into a command that applies a change to the policy. The function change builds the change.
-func healingChangeCommand(a *command.App, c *cobra.Command, change func() (manage.HealingChange, error)) *cobra.Command {
+func healingChangeCommand(a *command.App, c *cobra.Command, change func() (topology.HealingChange, error)) *cobra.Command {
 	var r command.Remote
 	c.Args = command.UsageArgs(cobra.NoArgs)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -130,7 +130,7 @@ func healingChangeCommand(a *command.App, c *cobra.Command, change func() (manag
 		}
 		q.Why = command.Invocation()
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-			p, err := manage.SetHealing(ctx, cl, q)
+			p, err := topology.SetHealing(ctx, cl, q)
 			if err != nil {
 				return err
 			}
@@ -153,7 +153,7 @@ acknowledged at level one, because such a write may have no copy outside the fai
 
   # Turn healing on
   foci healing on`,
-	}, func() (manage.HealingChange, error) { return manage.HealingChange{Enabled: new(true)}, nil })
+	}, func() (topology.HealingChange, error) { return topology.HealingChange{Enabled: new(true)}, nil })
 }
 
 func healingOff(a *command.App) *cobra.Command {
@@ -166,7 +166,7 @@ This command needs an administrator credential.
 
   # Turn healing off
   foci healing off`,
-	}, func() (manage.HealingChange, error) { return manage.HealingChange{Enabled: new(false)}, nil })
+	}, func() (topology.HealingChange, error) { return topology.HealingChange{Enabled: new(false)}, nil })
 }
 
 func healingSet(a *command.App) *cobra.Command {
@@ -186,7 +186,7 @@ credential.
 	command.DurationVar(f, &diskDelay, "disk-delay", 0, "how long a disk must have failed before its data is rebuilt")
 	command.DurationVar(f, &nodeDelay, "node-delay", 0, "how long a node must have been down before its data is rebuilt")
 	margin := f.Int("margin", 0, "`PERCENT` of each disk that healing leaves free")
-	return healingChangeCommand(a, c, func() (q manage.HealingChange, _ error) {
+	return healingChangeCommand(a, c, func() (q topology.HealingChange, _ error) {
 		if f.Changed("disk-delay") {
 			q.DiskDelay = &diskDelay
 		}
@@ -196,7 +196,7 @@ credential.
 		if f.Changed("margin") {
 			q.Margin = margin
 		}
-		if q == (manage.HealingChange{}) {
+		if q == (topology.HealingChange{}) {
 			return q, command.Usagef("nothing to set: give --disk-delay, --node-delay or --margin")
 		}
 		return q, nil

@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
@@ -57,10 +56,10 @@ delay has passed, healing starts at once.
 				if err != nil {
 					return err
 				}
-				if err := manage.StartMaintenance(ctx, cl, length, o); err != nil {
+				if err := topology.StartMaintenance(ctx, cl, length, o); err != nil {
 					return err
 				}
-				m := manage.Maintenance{Node: name, Remaining: length}
+				m := topology.Maintenance{Node: name, Remaining: length}
 				return a.Print(m, func() error { return a.Line("%s is in maintenance for %v", maintenanceSubject(name), length) })
 			})
 		},
@@ -90,10 +89,10 @@ It needs an administrator credential.
 				if err != nil {
 					return err
 				}
-				if err := manage.EndMaintenance(ctx, cl, o); err != nil {
+				if err := topology.EndMaintenance(ctx, cl, o); err != nil {
 					return err
 				}
-				s, err := manage.Healing(ctx, cl)
+				s, err := topology.Healing(ctx, cl)
 				if err != nil {
 					return err
 				}
@@ -111,12 +110,12 @@ It needs an administrator credential.
 }
 
 // maintenanceOptions resolves the optional argument NODE. It also returns the node's name, which is empty for the cluster.
-func maintenanceOptions(ctx context.Context, cl *client.Client, args []string) (o manage.MaintenanceOptions, name string, _ error) {
+func maintenanceOptions(ctx context.Context, cl *client.Client, args []string) (o topology.MaintenanceOptions, name string, _ error) {
 	o.Why = command.Invocation()
 	if len(args) == 0 {
 		return o, "", nil
 	}
-	l, err := manage.Layout(ctx, cl)
+	l, err := topology.Layout(ctx, cl)
 	if err != nil {
 		return o, "", err
 	}

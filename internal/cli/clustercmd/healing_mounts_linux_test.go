@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -56,8 +56,8 @@ func TestOutgrownRoomAsAdvised(t *testing.T) {
 
 		m.pull()
 		c.foci("healing set --disk-delay 1s")
-		c.awaitHealing("the rebuild that the forecast has promised", func(s *manage.HealingStatus) bool {
-			return len(s.Backends) == 1 && s.Backends[0].State == manage.BackendVacant
+		c.awaitHealing("the rebuild that the forecast has promised", func(s *topology.HealingStatus) bool {
+			return len(s.Backends) == 1 && s.Backends[0].State == topology.BackendVacant
 		})
 		m.checkObjects()
 	})
@@ -98,7 +98,7 @@ func TestTwoDeadDisksAsAdvised(t *testing.T) {
 		replaceBoth := func() []doctor.Finding {
 			other.pull()
 			c.pull()
-			h.awaitHealing("both disks to fail", func(s *manage.HealingStatus) bool { return len(s.Waits) == 2 })
+			h.awaitHealing("both disks to fail", func(s *topology.HealingStatus) bool { return len(s.Waits) == 2 })
 			other.insert(c.newDisk())
 			c.insert(c.newDisk())
 			return awaitFindings(t, "every remedy to offer the old disks first", func(found []doctor.Finding) bool {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/healing"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -119,7 +119,7 @@ func TestTargetWithoutRoomForARecordEndsItsMove(t *testing.T) {
 		c.isDead.Store(true)
 		c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
 		c.foci("healing set --disk-delay 1s")
-		c.awaitHealing("the move to end", func(s *manage.HealingStatus) bool { return hasAction(s, "is nearly full") })
+		c.awaitHealing("the move to end", func(s *topology.HealingStatus) bool { return hasAction(s, "is nearly full") })
 		c.eventually("backend add n1 --group 1 --dir new-disk")
 		c.awaitVacant(healing.DiskFailed)
 		c.checkWithoutGroup2()

@@ -16,19 +16,19 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/healing"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // awaitWait waits until healing has a wait for n1 with the given reason and text.
-func (c *healingCluster) awaitWait(reason healing.Reason, text string) *manage.HealingStatus {
+func (c *healingCluster) awaitWait(reason healing.Reason, text string) *topology.HealingStatus {
 	c.t.Helper()
-	return c.awaitHealing("healing to wait: "+text, func(s *manage.HealingStatus) bool {
-		return slices.ContainsFunc(s.Waits, func(w manage.HealingWait) bool {
+	return c.awaitHealing("healing to wait: "+text, func(s *topology.HealingStatus) bool {
+		return slices.ContainsFunc(s.Waits, func(w topology.HealingWait) bool {
 			return w.Node == "n1" && w.Reason == string(reason) && strings.Contains(w.Why, text)
 		})
 	})
@@ -64,7 +64,7 @@ func newStuckCluster(t *testing.T, failure error) (c *healingCluster, repair fun
 	c.awaitWait(healing.Delay, "node n1 is stuck")
 	c.eventually("healing set --node-delay 1s")
 	c.awaitVacant(healing.NodeDown)
-	c.awaitHealing("another keeper", func(s *manage.HealingStatus) bool { return hasAction(s, "the keeper n1 is stuck") })
+	c.awaitHealing("another keeper", func(s *topology.HealingStatus) bool { return hasAction(s, "the keeper n1 is stuck") })
 	c.eventually("healing set --node-delay 1h")
 	return c, repair
 }
@@ -77,7 +77,7 @@ func (c *healingCluster) checkReturn(repair func()) {
 	c.removeHalfOfDocs()
 	repair()
 	c.eventually("healing set --disk-delay 1s")
-	c.awaitHealing("the node to be taken back", func(s *manage.HealingStatus) bool { return hasAction(s, "taking it back") && len(s.Backends) == 0 })
+	c.awaitHealing("the node to be taken back", func(s *topology.HealingStatus) bool { return hasAction(s, "taking it back") && len(s.Backends) == 0 })
 	c.foci("healing set --disk-delay 1h")
 	awaitFindings(c.t, "the findings to go away", noFindings, "-R", c.Addrs[0])
 	if got := strings.Count(c.foci("ls --read all --json docs/"), "\n"); got != len(c.objects) {
@@ -157,7 +157,7 @@ func TestHealingWaitsForAClockAndAKey(t *testing.T) {
 			}
 		})
 		c.foci("bucket create sealed --encrypt")
-		isIdle := func(s *manage.HealingStatus) bool { return s.Decider != "" && len(s.Waits)+len(s.Actions) == 0 }
+		isIdle := func(s *topology.HealingStatus) bool { return s.Decider != "" && len(s.Waits)+len(s.Actions) == 0 }
 
 		skew.Store(int64(-time.Hour))
 		c.awaitWait(healing.OutOfQuorum, "has a wrong clock")

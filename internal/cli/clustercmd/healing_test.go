@@ -20,9 +20,9 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/core/healing"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
@@ -104,10 +104,10 @@ func (c *healingCluster) checkWithoutGroup2() {
 	c.wantObjects(foci.Quorum, c.objects)
 }
 
-func (c *healingCluster) awaitHealing(what string, done func(*manage.HealingStatus) bool) (s *manage.HealingStatus) {
+func (c *healingCluster) awaitHealing(what string, done func(*topology.HealingStatus) bool) (s *topology.HealingStatus) {
 	c.t.Helper()
 	clitest.Until(c.t, what, func() error {
-		s = new(manage.HealingStatus)
+		s = new(topology.HealingStatus)
 		status, out, errs := c.try("healing --json", "")
 		if status != command.StatusDone || json.Unmarshal([]byte(out), s) != nil || !done(s) {
 			return errors.New(out + errs)
@@ -118,17 +118,17 @@ func (c *healingCluster) awaitHealing(what string, done func(*manage.HealingStat
 }
 
 // awaitVacant waits until healing has moved all data away from n1.
-func (c *healingCluster) awaitVacant(cause healing.Cause) *manage.HealingStatus {
+func (c *healingCluster) awaitVacant(cause healing.Cause) *topology.HealingStatus {
 	c.t.Helper()
-	return c.awaitHealing("the backend to become vacant", func(s *manage.HealingStatus) bool {
-		return slices.ContainsFunc(s.Backends, func(b manage.HealingBackend) bool {
-			return b.Node == "n1" && b.State == manage.BackendVacant && b.Cause == string(cause)
+	return c.awaitHealing("the backend to become vacant", func(s *topology.HealingStatus) bool {
+		return slices.ContainsFunc(s.Backends, func(b topology.HealingBackend) bool {
+			return b.Node == "n1" && b.State == topology.BackendVacant && b.Cause == string(cause)
 		})
 	})
 }
 
-func hasAction(s *manage.HealingStatus, text string) bool {
-	return slices.ContainsFunc(s.Actions, func(a manage.HealingAction) bool { return strings.Contains(a.What, text) })
+func hasAction(s *topology.HealingStatus, text string) bool {
+	return slices.ContainsFunc(s.Actions, func(a topology.HealingAction) bool { return strings.Contains(a.What, text) })
 }
 
 // awaitRemedy waits for a finding whose remedy contains the advice, and returns the command that follows the advice.
@@ -253,7 +253,7 @@ func TestHealingTakesANodeBack(t *testing.T) {
 		c.removeHalfOfDocs()
 		c.foci("healing set --node-delay 1s --disk-delay 1s")
 		c.awaitVacant(healing.NodeDown)
-		c.awaitHealing("another keeper", func(s *manage.HealingStatus) bool { return hasAction(s, "the keeper n1 is down") })
+		c.awaitHealing("another keeper", func(s *topology.HealingStatus) bool { return hasAction(s, "the keeper n1 is down") })
 		c.foci("healing set --node-delay 1h")
 		c.objects["docs/filler"] = strings.Repeat("x", healingSegment)
 		clitest.Until(t, "the tombstones to be destroyed", func() error {
@@ -269,7 +269,7 @@ func TestHealingTakesANodeBack(t *testing.T) {
 		})
 
 		c.check(c.Start(0))
-		c.awaitHealing("the node to be taken back", func(s *manage.HealingStatus) bool { return hasAction(s, "taking it back") && len(s.Backends) == 0 })
+		c.awaitHealing("the node to be taken back", func(s *topology.HealingStatus) bool { return hasAction(s, "taking it back") && len(s.Backends) == 0 })
 		c.eventually("repair run --wait")
 		if got := strings.Count(c.foci("ls --read all --json docs/"), "\n"); got != len(c.objects) {
 			t.Errorf("the bucket lists %d objects, want %d", got, len(c.objects))
@@ -303,7 +303,7 @@ func TestHealingWaitsForMaintenance(t *testing.T) {
 		turnOn := c.awaitRemedy(doctor.HealingWaits, "turn it on with foci healing on")
 		c.foci("maintenance start n1 --for 1h")
 		c.foci(turnOn)
-		s := c.awaitHealing("a wait for the maintenance", func(s *manage.HealingStatus) bool {
+		s := c.awaitHealing("a wait for the maintenance", func(s *topology.HealingStatus) bool {
 			return s.Decider != "" && len(s.Waits) == 1 && s.Waits[0].Reason == string(healing.InMaintenance)
 		})
 		if hasAction(s, "n1") || len(s.Maintenance) != 1 || s.Maintenance[0].Node != "n1" {

@@ -15,9 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -67,7 +66,7 @@ The column HEALING appears while automatic healing is working on a backend; see 
   # Print the layout as JSON
   foci layout show --json`,
 	}, func(ctx context.Context, cl *client.Client) error {
-		l, err := manage.Layout(ctx, cl)
+		l, err := topology.Layout(ctx, cl)
 		if err != nil {
 			return err
 		}
@@ -93,7 +92,7 @@ const directoryTimeout = 2 * time.Second
 
 // addDirectories fills in each backend directory that the layout omits, by asking the backend's
 // node.
-func addDirectories(ctx context.Context, cl *client.Client, l *manage.LayoutStatus) {
+func addDirectories(ctx context.Context, cl *client.Client, l *topology.LayoutStatus) {
 	awaited := map[foci.NodeID]bool{}
 	for _, b := range l.AllBackends() {
 		if b.Dir == "" {
@@ -105,15 +104,15 @@ func addDirectories(ctx context.Context, cl *client.Client, l *manage.LayoutStat
 	}
 	ctx, cancel := context.WithTimeout(ctx, directoryTimeout)
 	defer cancel()
-	for n := range inspect.NodeStates(ctx, cl) {
+	for n := range peer.NodeStates(ctx, cl) {
 		for i := range l.Backends {
 			b := &l.Backends[i]
-			if report := topology.BackendStatusOf(b, l, []inspect.NodeStatus{n}).Report; report != nil && b.Dir == "" {
+			if report := topology.BackendStatusOf(b, l, []peer.NodeStatus{n}).Report; report != nil && b.Dir == "" {
 				b.Dir = report.Dir
 			}
 		}
 		for i := range l.Vacant {
-			l.Vacant[i].Dir = topology.BackendStatusOf(&l.Vacant[i], l, []inspect.NodeStatus{n}).Dir
+			l.Vacant[i].Dir = topology.BackendStatusOf(&l.Vacant[i], l, []peer.NodeStatus{n}).Dir
 		}
 		if delete(awaited, n.ID); len(awaited) == 0 {
 			return
@@ -131,7 +130,7 @@ the file on a node that has lost it.
   # Save the layout to a file
   foci layout export > layout.json`,
 	}, func(ctx context.Context, cl *client.Client) error {
-		l, err := manage.Layout(ctx, cl)
+		l, err := topology.Layout(ctx, cl)
 		if err != nil {
 			return err
 		}
@@ -140,7 +139,7 @@ the file on a node that has lost it.
 	})
 }
 
-func showLayout(a *command.App, l *manage.LayoutStatus) error {
+func showLayout(a *command.App, l *topology.LayoutStatus) error {
 	defaults := "default groups " + layout.GroupList(l.DefaultGroups)
 	if l.Automatic {
 		defaults = "automatic placement, " + display.Plural(len(l.DefaultGroups), "replica") + " by default"
@@ -184,10 +183,10 @@ func showLayout(a *command.App, l *manage.LayoutStatus) error {
 	return printMoves(a, moves)
 }
 
-func backendTable(l *manage.LayoutStatus) command.Section {
+func backendTable(l *topology.LayoutStatus) command.Section {
 	header, cells := backendColumns(l)
 	all, table := l.Disks(), command.Section{Header: header + " DIRECTORY"}
-	isHealing := slices.ContainsFunc(all, func(b manage.LayoutBackend) bool { return b.Healing != "" || b.Leaving })
+	isHealing := slices.ContainsFunc(all, func(b topology.LayoutBackend) bool { return b.Healing != "" || b.Leaving })
 	if isHealing {
 		table.Header += " HEALING"
 	}

@@ -10,9 +10,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -66,7 +67,7 @@ func TestBucketsLeaveRoomInTheLayout(t *testing.T) {
 			}
 		})
 		cl := client.Hosted(c.Nodes[0].Peer())
-		_, retentionErr := manage.SetBucketHistory(t.Context(), cl, name(0), manage.HistoryChange{Versions: new(3), AcceptDeletion: true})
+		_, retentionErr := bucketlayout.SetBucketHistory(t.Context(), cl, name(0), bucketlayout.HistoryChange{Versions: new(3), AcceptDeletion: true})
 		for what, err := range map[string]error{
 			"a bucket":    cl.CreateBucket(t.Context(), "another", client.BucketOptions{}),
 			"a setting":   cl.SetBucket(t.Context(), name(0), client.BucketSettings{Versioning: client.VersioningSuspended}),
@@ -135,7 +136,7 @@ func TestRemovedBucketLeavesTheLayout(t *testing.T) {
 		admin := client.Hosted(c.Nodes[0].Peer())
 		clitest.Until(t, "the replicas to be equal", func() error {
 			c.try("repair run --wait", "")
-			nodes, err := manage.Comparisons(t.Context(), admin, false)
+			nodes, err := topology.Comparisons(t.Context(), admin, false)
 			for _, n := range nodes {
 				if n.Is == nil {
 					return errors.New(n.Error)

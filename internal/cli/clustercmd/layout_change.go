@@ -12,9 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -29,7 +27,7 @@ type changeFlags struct {
 
 // layoutChangeCommand turns c into a command that changes the layout, with the flags --dry-run,
 // --yes and --wait. buildRequest builds the request from the current layout.
-func layoutChangeCommand(a *command.App, c *cobra.Command, buildRequest func(ctx context.Context, cl *client.Client, l *manage.LayoutStatus, args []string) (*topology.Request, error)) *cobra.Command {
+func layoutChangeCommand(a *command.App, c *cobra.Command, buildRequest func(ctx context.Context, cl *client.Client, l *topology.LayoutStatus, args []string) (*topology.Request, error)) *cobra.Command {
 	s := changeFlags{Remote: command.Remote{TimeoutPerOperation: true}}
 	c.Long += `
 
@@ -62,19 +60,19 @@ func (s *changeFlags) add(a *command.App, c *cobra.Command) {
 }
 
 // fetchLayout fetches the current layout within --timeout.
-func fetchLayout(ctx context.Context, r *command.Remote, cl *client.Client) (*manage.LayoutStatus, error) {
+func fetchLayout(ctx context.Context, r *command.Remote, cl *client.Client) (*topology.LayoutStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	return manage.Layout(ctx, cl)
+	return topology.Layout(ctx, cl)
 }
 
-func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *changeFlags, l *manage.LayoutStatus, q *topology.Request) error {
-	one := func(do func(context.Context, *client.Client, *manage.LayoutChange) (*manage.LayoutPlan, error)) (*manage.LayoutPlan, error) {
+func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *changeFlags, l *topology.LayoutStatus, q *topology.Request) error {
+	one := func(do func(context.Context, *client.Client, *topology.LayoutChange) (*topology.LayoutPlan, error)) (*topology.LayoutPlan, error) {
 		ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 		defer cancel()
 		return do(ctx, cl, &q.LayoutChange)
 	}
-	plan, err := one(manage.PlanLayout)
+	plan, err := one(topology.PlanLayout)
 	// A removal always needs confirmation. Any other harmful change needs confirmation only on a terminal, so that
 	// scripts keep running.
 	mayAsk := !s.yes && (q.Warning != "" || a.Interactive())
@@ -83,7 +81,7 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 	case err != nil && (s.dry || mayAsk):
 		return err
 	case err != nil: // No decision depends on the preview, so ignore its error and try the change.
-		plan = new(manage.LayoutPlan)
+		plan = new(topology.LayoutPlan)
 	case s.dry:
 		return printPlan(a, l, plan, "would move")
 	case mayAsk && (q.Warning != "" || topology.NeedsConfirmation(plan.Impact)):
@@ -95,7 +93,7 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 	if l.Automatic && len(q.Remove)+len(q.RemoveNodes)+len(q.Limits) > 0 {
 		q.AcceptLower = s.yes || isShown && plan.Impact != nil && plan.Impact.LowersRedundancy
 	}
-	done, err := one(manage.ChangeLayout)
+	done, err := one(topology.ChangeLayout)
 	if err != nil {
 		return err
 	}
@@ -135,7 +133,7 @@ func warnIfUnused(ctx context.Context, a *command.App, cl *client.Client, timeou
 	if err := p.AwaitLayout(ctx, epoch, p.Now()+timeout); err != nil || !slices.Contains(p.Layout().UnusedGroups(), g) {
 		return err
 	}
-	nodes, _ := inspect.Nodes(ctx, cl) // Without the reports, the advice assumes that all nodes are up.
+	nodes, _ := peer.Nodes(ctx, cl) // Without the reports, the advice assumes that all nodes are up.
 	if f, unused := doctor.Unused(p.Layout(), nodes, g); unused {
 		a.Message("%s: %s\n%s", f.Thing, f.Why, f.Remedy)
 	}
@@ -144,7 +142,7 @@ func warnIfUnused(ctx context.Context, a *command.App, cl *client.Client, timeou
 
 // printPlan prints the transfers of a layout change, their impact and the warnings. verbPhrase is used in the summary line,
 // for example "would move".
-func printPlan(a *command.App, l *manage.LayoutStatus, p *manage.LayoutPlan, verbPhrase string) error {
+func printPlan(a *command.App, l *topology.LayoutStatus, p *topology.LayoutPlan, verbPhrase string) error {
 	defer warnAboutImpact(a, p.Impact)
 	return a.Print(p, func() error {
 		if p.Impact != nil && p.Impact.Planned != nil {
@@ -177,7 +175,7 @@ func printPlan(a *command.App, l *manage.LayoutStatus, p *manage.LayoutPlan, ver
 }
 
 // awaitMoves waits until a change is complete.
-func awaitMoves(ctx context.Context, a *command.App, cl *client.Client, s *changeFlags, done *manage.LayoutPlan, q *topology.Request) error {
+func awaitMoves(ctx context.Context, a *command.App, cl *client.Client, s *changeFlags, done *topology.LayoutPlan, q *topology.Request) error {
 	var total uint64
 	for _, t := range done.Transfers {
 		total += t.Objects
@@ -193,7 +191,7 @@ func awaitMoves(ctx context.Context, a *command.App, cl *client.Client, s *chang
 		case err != nil && !isTransient(err):
 			return err
 		case err == nil && l.Epoch >= done.Epoch:
-			if l.Automatic && slices.ContainsFunc(l.Backends, func(b manage.LayoutBackend) bool { return b.Disk == b.ID && !b.Leaving && q.Removes(&b) }) {
+			if l.Automatic && slices.ContainsFunc(l.Backends, func(b topology.LayoutBackend) bool { return b.Disk == b.ID && !b.Leaving && q.Removes(&b) }) {
 				return foci.Errorf(foci.Canceled, "an administrator has taken the removal back")
 			}
 			left := pendingMoves(l, done, q)
@@ -222,14 +220,14 @@ func isTransient(err error) bool {
 
 // pendingMoves returns the unfinished moves of a change, or nil if the change is complete. The
 // result is empty but not nil if only the removal of a node or backend is outstanding.
-func pendingMoves(l *manage.LayoutStatus, done *manage.LayoutPlan, q *topology.Request) []report.MoveReport {
+func pendingMoves(l *topology.LayoutStatus, done *topology.LayoutPlan, q *topology.Request) []report.MoveReport {
 	left := slices.DeleteFunc(slices.Clone(l.Moves), func(m report.MoveReport) bool {
-		return !slices.ContainsFunc(done.Transfers, func(t manage.Transfer) bool { return t.To == m.Backend })
+		return !slices.ContainsFunc(done.Transfers, func(t topology.Transfer) bool { return t.To == m.Backend })
 	})
-	stays := slices.ContainsFunc(l.Nodes, func(n manage.LayoutNode) bool {
+	stays := slices.ContainsFunc(l.Nodes, func(n topology.LayoutNode) bool {
 		return slices.Contains(q.RemoveNodes, n.ID) || slices.Contains(q.LostNodes, n.ID)
 	}) ||
-		slices.ContainsFunc(l.Backends, func(b manage.LayoutBackend) bool { return slices.Contains(q.Remove, b.ID) })
+		slices.ContainsFunc(l.Backends, func(b topology.LayoutBackend) bool { return slices.Contains(q.Remove, b.ID) })
 	if len(left) == 0 && !stays {
 		return nil
 	}

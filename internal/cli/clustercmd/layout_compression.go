@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/manage"
 )
 
 const layoutCompressionHelp = `Set the compression of new buckets and file systems to on, off or all. Without SETTING, the command
@@ -47,7 +47,7 @@ func layoutCompression(a *command.App) *cobra.Command {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 			defer cancel()
 			if setting != "" {
-				if err := manage.SetDefaultCompression(ctx, cl, setting, command.Invocation()); err != nil {
+				if err := bucketlayout.SetDefaultCompression(ctx, cl, setting, command.Invocation()); err != nil {
 					return err
 				}
 			}

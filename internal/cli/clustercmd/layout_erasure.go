@@ -9,11 +9,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
@@ -59,7 +59,7 @@ func layoutErasure(a *command.App) *cobra.Command {
 		}
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			if e.Code == "" {
-				return showDefaultErasure(a, manage.DefaultErasureOf(cl), peer.Of(cl).Layout().IsAutomatic(), false)
+				return showDefaultErasure(a, bucketlayout.DefaultErasureOf(cl), peer.Of(cl).Layout().IsAutomatic(), false)
 			}
 			return setDefaultErasure(ctx, a, &r, cl, &e, groups, *dryRun)
 		})
@@ -78,8 +78,8 @@ func setDefaultErasure(ctx context.Context, a *command.App, r *command.Remote, c
 	send := func(dryRun bool) error {
 		ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 		defer cancel()
-		o := manage.GroupOptions{DryRun: dryRun, AcceptLowerRedundancy: true, AcceptMoreReplicas: raises, Why: command.Invocation()}
-		return manage.SetDefaultErasure(ctx, cl, e.Code, groups, o)
+		o := bucketlayout.GroupOptions{DryRun: dryRun, AcceptLowerRedundancy: true, AcceptMoreReplicas: raises, Why: command.Invocation()}
+		return bucketlayout.SetDefaultErasure(ctx, cl, e.Code, groups, o)
 	}
 	if raises || parsed.IsWide() {
 		if err := send(true); err != nil {
@@ -103,7 +103,7 @@ func setDefaultErasure(ctx context.Context, a *command.App, r *command.Remote, c
 	if groups, err = defaultCodeGroups(cl, layout.Placement{Code: *parsed, Groups: groups}); err != nil {
 		return err
 	}
-	d := &manage.DefaultErasure{Code: parsed.String(), Groups: slices.Sorted(slices.Values(groups))}
+	d := &bucketlayout.DefaultErasure{Code: parsed.String(), Groups: slices.Sorted(slices.Values(groups))}
 	// prepareWideDefault has shown the figures of a wide code. If the default replicas rise, the figures would be outdated.
 	if !raises && !parsed.IsWide() {
 		defer bucketcmd.ExplainPlacement(ctx, a, cl, &client.Bucket{Groups: d.Groups, Erasure: &client.BucketErasure{Code: d.Code, State: "coding"}})
@@ -130,7 +130,7 @@ func defaultCodeGroups(cl *client.Client, p layout.Placement) ([]foci.Group, err
 func confirmMoreReplicas(ctx context.Context, a *command.App, r *command.Remote, cl *client.Client, replicas int, isConfirmed bool) error {
 	planning, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	plan, err := manage.SetReplicas(planning, cl, "", replicas, manage.GroupOptions{DryRun: true})
+	plan, err := bucketlayout.SetReplicas(planning, cl, "", replicas, bucketlayout.GroupOptions{DryRun: true})
 	if err == nil && !a.JSON {
 		err = bucketcmd.PrintAutomaticPlan(a, plan, 0, true)
 	}
@@ -166,7 +166,7 @@ func prepareWideDefault(ctx context.Context, a *command.App, r *command.Remote, 
 	for b, err := range cl.Session(client.SessionOptions{}).Buckets(ctx) {
 		if l := peer.Of(cl).Layout(); err == nil && l.MovesWith(b.Name, "") && l.Buckets[b.Name].Export == nil {
 			one, cancel := context.WithTimeout(ctx, r.Timeout)
-			_, err = manage.SetReplicas(one, cl, b.Name, present, manage.GroupOptions{Why: command.Invocation()})
+			_, err = bucketlayout.SetReplicas(one, cl, b.Name, present, bucketlayout.GroupOptions{Why: command.Invocation()})
 			cancel()
 		}
 		if err != nil {
@@ -192,16 +192,16 @@ func confirmGrowth(ctx context.Context, a *command.App, notice string, before, a
 }
 
 // showDefaultErasure prints the default code in the form that --json selects.
-func showDefaultErasure(a *command.App, d *manage.DefaultErasure, isAutomatic, dryRun bool) error {
+func showDefaultErasure(a *command.App, d *bucketlayout.DefaultErasure, isAutomatic, dryRun bool) error {
 	if dryRun {
 		a.Message("this is a preview, and nothing was changed")
 	}
 	return a.Print(struct {
-		DefaultErasure *manage.DefaultErasure `json:"default_erasure"`
+		DefaultErasure *bucketlayout.DefaultErasure `json:"default_erasure"`
 	}{d}, func() error { return printDefaultErasure(a, d, isAutomatic) })
 }
 
-func printDefaultErasure(a *command.App, d *manage.DefaultErasure, isAutomatic bool) error {
+func printDefaultErasure(a *command.App, d *bucketlayout.DefaultErasure, isAutomatic bool) error {
 	if d == nil {
 		return a.Line("new buckets are replicated")
 	}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -84,9 +84,9 @@ func showGroups(ctx context.Context, a *command.App, r *command.Remote, cl *clie
 		return showGroups(ctx, a, r, cl, false)
 	}
 	return a.Print(struct {
-		DefaultGroups []foci.Group         `json:"default_groups"`
-		GroupChange   *manage.GroupChange  `json:"group_change,omitempty"`
-		Conversions   []manage.GroupChange `json:"conversions,omitempty"`
+		DefaultGroups []foci.Group               `json:"default_groups"`
+		GroupChange   *bucketlayout.GroupChange  `json:"group_change,omitempty"`
+		Conversions   []bucketlayout.GroupChange `json:"conversions,omitempty"`
 	}{l.DefaultGroups, l.GroupChange, l.Conversions}, func() (err error) {
 		if len(changes) == 0 {
 			return a.Line("the default groups are %s; no change of groups is running", layout.GroupList(l.DefaultGroups))

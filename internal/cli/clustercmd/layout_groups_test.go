@@ -10,8 +10,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
@@ -91,9 +92,9 @@ func TestComplianceRetentionKeepsGroups(t *testing.T) {
 // awaitLeader waits until a running keeper is the leader.
 func (c *faultyCluster) awaitLeader() {
 	clitest.Until(c.t, "a leader of the keepers", func() error {
-		var l manage.LayoutStatus
+		var l topology.LayoutStatus
 		c.check(json.Unmarshal([]byte(c.foci("layout show --json")), &l))
-		if !slices.ContainsFunc(l.Keepers, func(k manage.KeeperStatus) bool { return k.Leader && k.Up }) {
+		if !slices.ContainsFunc(l.Keepers, func(k topology.KeeperStatus) bool { return k.Leader && k.Up }) {
 			return fmt.Errorf("the keepers are %+v", l.Keepers)
 		}
 		return nil
@@ -110,7 +111,7 @@ func TestWaitForGroups(t *testing.T) {
 		cl, err := client.Dial(t.Context(), client.Config{Network: bubble.Net(t), Remotes: c.Addrs})
 		c.check(err)
 		defer cl.Close()
-		plan, err := manage.ChangeGroups(t.Context(), cl, "docs", []foci.Group{2}, manage.GroupOptions{})
+		plan, err := bucketlayout.ChangeGroups(t.Context(), cl, "docs", []foci.Group{2}, bucketlayout.GroupOptions{})
 		c.check(err)
 		for _, line := range []string{"layout show", "layout groups", "bucket stat docs"} {
 			c.prints(line, "the groups of bucket docs are changing from 1 to 2", "stage copy")
@@ -118,17 +119,17 @@ func TestWaitForGroups(t *testing.T) {
 		}
 		c.prints("layout groups --cancel --wait", "the groups of bucket docs are 1")
 		c.prints("bucket set docs --groups 2", "copies about 9")
-		if err := manage.WaitForGroups(t.Context(), cl, plan, nil); foci.KindOf(err) != foci.Conflict {
+		if err := bucketlayout.WaitForGroups(t.Context(), cl, plan, nil); foci.KindOf(err) != foci.Conflict {
 			t.Fatalf("waiting for the canceled change: %v", err)
 		}
 
-		plan, err = manage.ChangeGroups(t.Context(), cl, "docs", []foci.Group{2}, manage.GroupOptions{})
+		plan, err = bucketlayout.ChangeGroups(t.Context(), cl, "docs", []foci.Group{2}, bucketlayout.GroupOptions{})
 		c.check(err)
 		c.check(c.Stop(1))
 		c.interruptAfter("layout groups --wait", "node n2, group 2: the node does not respond")
 		c.check(c.Stop(0))
 		rate = unlimitedRate
-		c.check(manage.WaitForGroups(t.Context(), cl, plan, func(_ *manage.GroupChange, err error) {
+		c.check(bucketlayout.WaitForGroups(t.Context(), cl, plan, func(_ *bucketlayout.GroupChange, err error) {
 			if err != nil && c.Nodes[0] == nil {
 				c.check(errors.Join(c.Start(0), c.Start(1)))
 			}

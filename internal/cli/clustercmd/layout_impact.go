@@ -10,13 +10,12 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // confirmPlan shows a plan and asks for confirmation. Without a terminal, it prints the warnings and fails.
-func confirmPlan(ctx context.Context, a *command.App, l *manage.LayoutStatus, q *topology.Request, plan *manage.LayoutPlan) error {
+func confirmPlan(ctx context.Context, a *command.App, l *topology.LayoutStatus, q *topology.Request, plan *topology.LayoutPlan) error {
 	if !a.Interactive() {
 		warnAboutImpact(a, plan.Impact)
 		return command.Usagef("%s: pass --yes to confirm, or --dry-run to see what would move", q.Warning)
@@ -29,7 +28,7 @@ func confirmPlan(ctx context.Context, a *command.App, l *manage.LayoutStatus, q 
 
 // withAssignedIDs returns the impact of a preview, with the backend IDs of the applied change. The node draws a new
 // backend's ID at random, so the preview has another ID than the applied change.
-func withAssignedIDs(plan, done *manage.LayoutPlan) *report.LayoutImpact {
+func withAssignedIDs(plan, done *topology.LayoutPlan) *report.LayoutImpact {
 	if plan.Impact == nil {
 		return nil
 	}
@@ -41,12 +40,12 @@ func withAssignedIDs(plan, done *manage.LayoutPlan) *report.LayoutImpact {
 		}
 		return plan.Impact
 	}
-	receives := func(transfers []manage.Transfer, id foci.BackendID) bool {
-		return slices.ContainsFunc(transfers, func(t manage.Transfer) bool { return t.To == id })
+	receives := func(transfers []topology.Transfer, id foci.BackendID) bool {
+		return slices.ContainsFunc(transfers, func(t topology.Transfer) bool { return t.To == id })
 	}
 	for i := range plan.Impact.Copies {
 		c := &plan.Impact.Copies[i]
-		added := slices.IndexFunc(done.Transfers, func(t manage.Transfer) bool { return t.Group == c.Group && !receives(plan.Transfers, t.To) })
+		added := slices.IndexFunc(done.Transfers, func(t topology.Transfer) bool { return t.Group == c.Group && !receives(plan.Transfers, t.To) })
 		if added >= 0 && !receives(done.Transfers, c.Backend) {
 			c.Backend = done.Transfers[added].To
 		}
@@ -95,7 +94,7 @@ func warnAboutImpact(a *command.App, impact *report.LayoutImpact) {
 }
 
 // printPlanned prints a change that automatic placement carries out.
-func printPlanned(a *command.App, l *manage.LayoutStatus, p *manage.LayoutPlan, verbPhrase string) error {
+func printPlanned(a *command.App, l *topology.LayoutStatus, p *topology.LayoutPlan, verbPhrase string) error {
 	copies := command.Section{Header: "DISK NODE RECEIVES"}
 	for _, c := range p.Impact.Copies {
 		if c.Bytes > 0 {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
@@ -30,7 +30,7 @@ func TestScriptIsWarnedOfCrowding(t *testing.T) {
 		// The node that plans the change asks the joining node for its disk.
 		preview := "node add --group 3 --dry-run --json " + c.join()
 		clitest.Until(t, "the nodes to reach the joining node", func() error {
-			var plan manage.LayoutPlan
+			var plan topology.LayoutPlan
 			c.check(json.Unmarshal([]byte(c.foci(preview)), &plan))
 			if i := plan.Impact; i == nil || i.LowersRedundancy || len(i.Copies) != 1 || i.Copies[0].Free <= 0 {
 				return fmt.Errorf("a new node has the impact %+v", i)

@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/core/healing"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -44,7 +43,7 @@ func layoutPlacement(a *command.App) *cobra.Command {
 		Use:       "placement [automatic|manual]",
 		Short:     "Show the state of automatic placement, or switch it on or off",
 		Long:      placementHelp,
-		ValidArgs: []string{manage.PlacementAutomatic, manage.PlacementManual},
+		ValidArgs: []string{topology.PlacementAutomatic, topology.PlacementManual},
 		Args:      command.UsageArgs(cobra.MatchAll(cobra.MaximumNArgs(1), cobra.OnlyValidArgs)),
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -56,7 +55,7 @@ func layoutPlacement(a *command.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if len(args) == 0 || args[0] == manage.PlacementManual && !l.Automatic {
+			if len(args) == 0 || args[0] == topology.PlacementManual && !l.Automatic {
 				return showPlacement(ctx, a, cl, s, l)
 			}
 			return changeLayout(ctx, a, cl, s, l, switchRequest(a, l, args[0]))
@@ -66,9 +65,9 @@ func layoutPlacement(a *command.App) *cobra.Command {
 	return c
 }
 
-func switchRequest(a *command.App, l *manage.LayoutStatus, placement string) *topology.Request {
-	q := &topology.Request{LayoutChange: manage.LayoutChange{Placement: placement, Why: command.Invocation()}}
-	if placement == manage.PlacementAutomatic {
+func switchRequest(a *command.App, l *topology.LayoutStatus, placement string) *topology.Request {
+	q := &topology.Request{LayoutChange: topology.LayoutChange{Placement: placement, Why: command.Invocation()}}
+	if placement == topology.PlacementAutomatic {
 		q.Warning = "this lets Foci move data between the disks, and turns healing on"
 		return q
 	}
@@ -83,35 +82,35 @@ func switchRequest(a *command.App, l *manage.LayoutStatus, placement string) *to
 
 // placementState is the JSON output of foci layout placement.
 type placementState struct {
-	Placement string                    `json:"placement"`
-	Replicas  int                       `json:"replicas"`
-	Progress  *manage.PlacementProgress `json:"progress,omitempty"` // Progress is nil in a manual cluster, and if no keeper responds.
-	Waits     []manage.HealingWait      `json:"waits"`
+	Placement string                      `json:"placement"`
+	Replicas  int                         `json:"replicas"`
+	Progress  *topology.PlacementProgress `json:"progress,omitempty"` // Progress is nil in a manual cluster, and if no keeper responds.
+	Waits     []topology.HealingWait      `json:"waits"`
 
-	layout *manage.LayoutStatus
+	layout *topology.LayoutStatus
 }
 
 // fetchPlacement returns the state of the placement. It fetches the layout after the progress.
 func fetchPlacement(ctx context.Context, r *command.Remote, cl *client.Client) (*placementState, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	h, err := manage.Healing(ctx, cl)
+	h, err := topology.Healing(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
-	l, err := manage.Layout(ctx, cl)
+	l, err := topology.Layout(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
-	p := &placementState{Placement: manage.PlacementManual, Replicas: len(l.DefaultGroups), Waits: []manage.HealingWait{}, layout: l}
+	p := &placementState{Placement: topology.PlacementManual, Replicas: len(l.DefaultGroups), Waits: []topology.HealingWait{}, layout: l}
 	if !l.Automatic {
 		return p, nil
 	}
-	p.Placement, p.Progress = manage.PlacementAutomatic, h.Placement
+	p.Placement, p.Progress = topology.PlacementAutomatic, h.Placement
 	// The placement does not wait for a disk whose data has been rebuilt.
-	p.Waits = slices.DeleteFunc(h.Waits, func(w manage.HealingWait) bool { return healing.Reason(w.Reason) == healing.NoDisk })
+	p.Waits = slices.DeleteFunc(h.Waits, func(w topology.HealingWait) bool { return healing.Reason(w.Reason) == healing.NoDisk })
 	if h.Error != "" {
-		p.Waits = append(p.Waits, manage.HealingWait{Reason: string(healing.Refused), Why: h.Error})
+		p.Waits = append(p.Waits, topology.HealingWait{Reason: string(healing.Refused), Why: h.Error})
 	}
 	return p, nil
 }
@@ -128,7 +127,7 @@ func (p *placementState) progressText() string {
 
 // obstacle returns the first problem that blocks the placement and that only an operator can resolve, or nil. It
 // returns nil while moves are running, because a move may resolve the problem, for example by freeing space.
-func (p *placementState) obstacle() *manage.HealingWait {
+func (p *placementState) obstacle() *topology.HealingWait {
 	isMoving := slices.ContainsFunc(p.layout.Moves, func(m report.MoveReport) bool { return !m.Stuck && m.Why == "" })
 	if isMoving {
 		return nil
@@ -160,15 +159,15 @@ func (p *placementState) delays() (texts []string) {
 	return texts
 }
 
-func showPlacement(ctx context.Context, a *command.App, cl *client.Client, s *changeFlags, l *manage.LayoutStatus) error {
+func showPlacement(ctx context.Context, a *command.App, cl *client.Client, s *changeFlags, l *topology.LayoutStatus) error {
 	if s.wait && l.Automatic {
 		if err := awaitPlacement(ctx, a, cl, &s.Remote, l.Epoch); err != nil {
 			return err
 		}
 	} else if s.wait && len(l.Moves) > 0 {
-		running := &manage.LayoutPlan{Epoch: l.Epoch}
+		running := &topology.LayoutPlan{Epoch: l.Epoch}
 		for _, m := range l.Moves {
-			running.Transfers = append(running.Transfers, manage.Transfer{To: m.Backend})
+			running.Transfers = append(running.Transfers, topology.Transfer{To: m.Backend})
 		}
 		if err := awaitMoves(ctx, a, cl, s, running, new(topology.Request)); err != nil {
 			return err

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -62,7 +62,7 @@ func (c *faultyCluster) compareSamples() {
 
 func (c *faultyCluster) impactOf(line string) *report.LayoutImpact {
 	c.t.Helper()
-	var plan manage.LayoutPlan
+	var plan topology.LayoutPlan
 	c.check(json.Unmarshal([]byte(c.foci(line+" --dry-run --json")), &plan))
 	return plan.Impact
 }
@@ -72,7 +72,7 @@ func (c *faultyCluster) wantShares(want ...float64) {
 	c.t.Helper()
 	rows := strings.Split(strings.TrimSpace(c.foci("backend ls --json")), "\n")
 	for i, row := range rows {
-		var b manage.LayoutBackend
+		var b topology.LayoutBackend
 		c.check(json.Unmarshal([]byte(row), &b))
 		if len(rows) != len(want) || math.Abs(b.Share-want[i]) > 0.02 {
 			c.t.Fatalf("want the shares %.2f:\n%s", want, c.foci("backend ls"))

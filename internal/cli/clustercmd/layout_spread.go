@@ -15,10 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -60,9 +58,9 @@ type spreader struct {
 
 // spreadPlan is the JSON output of foci layout spread.
 type spreadPlan struct {
-	Moves   []topology.NodeMove `json:"moves"`
-	Running bool                `json:"running,omitempty"` // Running reports that earlier moves are unfinished.
-	Drain   *manage.LayoutPlan  `json:"drain,omitempty"`
+	Moves   []topology.NodeMove  `json:"moves"`
+	Running bool                 `json:"running,omitempty"` // Running reports that earlier moves are unfinished.
+	Drain   *topology.LayoutPlan `json:"drain,omitempty"`
 }
 
 func (s *spreader) run(ctx context.Context, cl *client.Client) error {
@@ -91,7 +89,7 @@ func (s *spreader) isOutdated(ctx context.Context, err error) bool {
 }
 
 // layout returns the current layout, which includes the command's own changes.
-func (s *spreader) layout(ctx context.Context) (*manage.LayoutStatus, *layout.Snapshot, error) {
+func (s *spreader) layout(ctx context.Context) (*topology.LayoutStatus, *layout.Snapshot, error) {
 	status, err := fetchLayout(ctx, &s.Remote, s.cl)
 	if err != nil {
 		return nil, nil, err
@@ -127,7 +125,7 @@ func (s *spreader) step(ctx context.Context) (isDone bool, err error) {
 	}
 	limited, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	nodes, err := inspect.Nodes(limited, s.cl)
+	nodes, err := peer.Nodes(limited, s.cl)
 	if err != nil {
 		return false, err
 	}
@@ -135,7 +133,7 @@ func (s *spreader) step(ctx context.Context) (isDone bool, err error) {
 		return false, err
 	}
 	if len(stopped) > 0 {
-		q := &topology.Request{LayoutChange: manage.LayoutChange{Remove: stopped, IfEpoch: l.Epoch}}
+		q := &topology.Request{LayoutChange: topology.LayoutChange{Remove: stopped, IfEpoch: l.Epoch}}
 		q.Warning = "this resumes the drain of " + display.Plural(len(stopped), "backend")
 		return false, s.begin(ctx, status, q, []topology.NodeMove{})
 	}
@@ -157,7 +155,7 @@ func (s *spreader) step(ctx context.Context) (isDone bool, err error) {
 }
 
 // begin previews a drain, and starts it after the confirmation.
-func (s *spreader) begin(ctx context.Context, l *manage.LayoutStatus, q *topology.Request, moves []topology.NodeMove) error {
+func (s *spreader) begin(ctx context.Context, l *topology.LayoutStatus, q *topology.Request, moves []topology.NodeMove) error {
 	q.Why = command.Invocation()
 	plan, err := s.preview(ctx, q)
 	if err != nil {
@@ -180,7 +178,7 @@ func (s *spreader) begin(ctx context.Context, l *manage.LayoutStatus, q *topolog
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	done, err := manage.ChangeLayout(ctx, s.cl, &q.LayoutChange)
+	done, err := topology.ChangeLayout(ctx, s.cl, &q.LayoutChange)
 	if err != nil {
 		return err
 	}
@@ -193,16 +191,16 @@ func (s *spreader) begin(ctx context.Context, l *manage.LayoutStatus, q *topolog
 
 // preview plans the change on each node whose data moves, because only that node knows whether its settings allow the
 // move. The node of the first new backend serves the request.
-func (s *spreader) preview(ctx context.Context, q *topology.Request) (plan *manage.LayoutPlan, err error) {
+func (s *spreader) preview(ctx context.Context, q *topology.Request) (plan *topology.LayoutPlan, err error) {
 	for i := range max(1, len(q.AddBackends)) {
 		if i > 0 && q.AddBackends[i].Node == q.AddBackends[i-1].Node {
 			continue
 		}
 		change := q.LayoutChange
-		change.AddBackends = append([]manage.NewBackend{}, q.AddBackends[i:]...)
+		change.AddBackends = append([]topology.NewBackend{}, q.AddBackends[i:]...)
 		change.AddBackends = append(change.AddBackends, q.AddBackends[:i]...)
 		limited, cancel := context.WithTimeout(ctx, s.Timeout)
-		plan, err = manage.PlanLayout(limited, s.cl, &change)
+		plan, err = topology.PlanLayout(limited, s.cl, &change)
 		cancel()
 		if err != nil {
 			return nil, err
@@ -211,7 +209,7 @@ func (s *spreader) preview(ctx context.Context, q *topology.Request) (plan *mana
 	return plan, nil
 }
 
-func printSpread(a *command.App, l *manage.LayoutStatus, moves []topology.NodeMove, drain *manage.LayoutPlan) error {
+func printSpread(a *command.App, l *topology.LayoutStatus, moves []topology.NodeMove, drain *topology.LayoutPlan) error {
 	var rows [][]string
 	for _, m := range moves {
 		when := "now"

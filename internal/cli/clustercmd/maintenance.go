@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // taskFlags are the flags of a command that starts a background task, such as a scrub, on all
@@ -43,7 +43,7 @@ const pollInterval = 500 * time.Millisecond
 // task starts and monitors one kind of background task. R is the type of a backend's report.
 type task[R any] struct {
 	client         *client.Client
-	requestReports func(ctx context.Context, c *client.Client, start bool) ([]inspect.ProcessStatus[[]R], error)
+	requestReports func(ctx context.Context, c *client.Client, start bool) ([]peer.ProcessStatus[[]R], error)
 	run            func(*R) taskRun
 	// add adds a backend's report to the sum of the other reports of its disk.
 	add   func(sum, r *R)
@@ -62,7 +62,7 @@ type taskRun struct {
 
 // poll requests a report from every node, and also starts the task if the start argument is true. A node that does not
 // respond within --timeout has no report in the result.
-func (t *task[R]) poll(ctx context.Context, s *taskFlags, start bool) ([]inspect.ProcessStatus[[]R], error) {
+func (t *task[R]) poll(ctx context.Context, s *taskFlags, start bool) ([]peer.ProcessStatus[[]R], error) {
 	one, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	all, err := t.requestReports(one, t.client, start)
@@ -78,7 +78,7 @@ func (t *task[R]) poll(ctx context.Context, s *taskFlags, start bool) ([]inspect
 // follow starts the task unless --status was given, and returns the nodes' reports. With --wait, it
 // polls until the task has finished, and returns the final reports with an error text for each
 // backend that did not complete the task.
-func (t *task[R]) follow(ctx context.Context, s *taskFlags) ([]inspect.ProcessStatus[[]R], error) {
+func (t *task[R]) follow(ctx context.Context, s *taskFlags) ([]peer.ProcessStatus[[]R], error) {
 	first, err := t.poll(ctx, s, !s.statusOnly)
 	if err != nil || !s.wait {
 		return first, err
@@ -98,7 +98,7 @@ func (t *task[R]) follow(ctx context.Context, s *taskFlags) ([]inspect.ProcessSt
 }
 
 // isRunning reports whether any backend is still working on the requested task.
-func (t *task[R]) isRunning(all []inspect.ProcessStatus[[]R]) bool {
+func (t *task[R]) isRunning(all []peer.ProcessStatus[[]R]) bool {
 	for _, r := range t.backends(all) {
 		if r.requested {
 			return true
@@ -110,7 +110,7 @@ func (t *task[R]) isRunning(all []inspect.ProcessStatus[[]R]) bool {
 // markIncomplete compares the final reports with the first reports. If a backend did not complete the task,
 // markIncomplete sets the error text of that backend's final report. The backend's node may have been down when the
 // task started, or may have restarted since.
-func (t *task[R]) markIncomplete(first, last []inspect.ProcessStatus[[]R]) {
+func (t *task[R]) markIncomplete(first, last []peer.ProcessStatus[[]R]) {
 	before, silent := t.backends(first), map[foci.NodeID]string{}
 	for i := range first {
 		silent[first[i].ID] = first[i].Error
@@ -129,7 +129,7 @@ func (t *task[R]) markIncomplete(first, last []inspect.ProcessStatus[[]R]) {
 
 // backends indexes the reports by backend and, for a task that involves a pair, by the other
 // backend.
-func (t *task[R]) backends(all []inspect.ProcessStatus[[]R]) map[[2]foci.BackendID]taskRun {
+func (t *task[R]) backends(all []peer.ProcessStatus[[]R]) map[[2]foci.BackendID]taskRun {
 	runs := map[[2]foci.BackendID]taskRun{}
 	for _, p := range all {
 		if p.Is != nil {
@@ -149,7 +149,7 @@ func (t *task[R]) rowOf(r taskRun) [2]foci.BackendID {
 }
 
 // incompleteError returns an error if any node did not report, or any backend reported an error.
-func (t *task[R]) incompleteError(all []inspect.ProcessStatus[[]R]) error {
+func (t *task[R]) incompleteError(all []peer.ProcessStatus[[]R]) error {
 	silent, idle := 0, map[[2]foci.BackendID]bool{}
 	for i := range all {
 		if all[i].Is == nil {
@@ -172,7 +172,7 @@ func (t *task[R]) incompleteError(all []inspect.ProcessStatus[[]R]) error {
 
 // print prints the reports of all nodes. With --json, it prints one object per node. Otherwise it
 // prints a table with one row per backend or disk, and a message for each node that did not report.
-func (t *task[R]) print(a *command.App, all []inspect.ProcessStatus[[]R], header string, row func(node string, r *R) []string) error {
+func (t *task[R]) print(a *command.App, all []peer.ProcessStatus[[]R], header string, row func(node string, r *R) []string) error {
 	var rows [][]string
 	for i := range all {
 		p := &all[i]

@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -65,7 +65,7 @@ func besideBusy(first, then *[]report.ScrubReport, done time.Time) *task[report.
 	began := time.Now()
 	return &task[report.ScrubReport]{
 		run: scrubRun,
-		requestReports: func(_ context.Context, _ *client.Client, start bool) ([]inspect.ProcessStatus[[]report.ScrubReport], error) {
+		requestReports: func(_ context.Context, _ *client.Client, start bool) ([]peer.ProcessStatus[[]report.ScrubReport], error) {
 			busy, other := report.ScrubReport{Backend: foci.BackendID{1}, Asked: true}, then
 			if time.Since(began) > time.Minute {
 				busy.Asked, busy.Ended = false, done
@@ -73,7 +73,7 @@ func besideBusy(first, then *[]report.ScrubReport, done time.Time) *task[report.
 			if start {
 				other = first
 			}
-			all := []inspect.ProcessStatus[[]report.ScrubReport]{{ID: foci.NodeID{1}, Is: &[]report.ScrubReport{busy}}, {ID: foci.NodeID{2}, Is: other}}
+			all := []peer.ProcessStatus[[]report.ScrubReport]{{ID: foci.NodeID{1}, Is: &[]report.ScrubReport{busy}}, {ID: foci.NodeID{2}, Is: other}}
 			if other == nil {
 				all[1].Error = "no channel"
 			}

@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
@@ -61,7 +60,7 @@ If the cluster encrypts data, start the node with a copy of the master key file.
   # With manual placement, name a group
   foci node add 10.0.0.20 --name d --group 1 --wait`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
-	}, func(ctx context.Context, cl *client.Client, l *manage.LayoutStatus, args []string) (*topology.Request, error) {
+	}, func(ctx context.Context, cl *client.Client, l *topology.LayoutStatus, args []string) (*topology.Request, error) {
 		disk, err := flags.disk(l, "")
 		if len(dirs) > 1 && (disk.Group != 0 || !l.Automatic) {
 			dirs = dirs[len(dirs)-1:]
@@ -124,7 +123,7 @@ foci backend add if necessary.
   # Drain the node without a prompt, and wait until it is empty
   foci node drain d --yes --wait`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
-	}, func(_ context.Context, _ *client.Client, l *manage.LayoutStatus, args []string) (*topology.Request, error) {
+	}, func(_ context.Context, _ *client.Client, l *topology.LayoutStatus, args []string) (*topology.Request, error) {
 		return topology.DrainNode(l, args[0])
 	})
 }
@@ -149,7 +148,7 @@ nodes again.
   # Continue without two nodes whose machines were destroyed
   foci node remove b c --accept-loss --wait`,
 		Args: command.UsageArgs(cobra.MinimumNArgs(1)),
-	}, func(_ context.Context, _ *client.Client, l *manage.LayoutStatus, args []string) (*topology.Request, error) {
+	}, func(_ context.Context, _ *client.Client, l *topology.LayoutStatus, args []string) (*topology.Request, error) {
 		return topology.RemoveNodes(l, args, lost)
 	})
 	c.Flags().BoolVar(&lost, "accept-loss", false, "declare the nodes permanently lost, with the writes that only they have")

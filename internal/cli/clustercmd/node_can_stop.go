@@ -13,9 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -112,7 +110,7 @@ func (s *canStopFlags) run(ctx context.Context, a *command.App, cl *client.Clien
 }
 
 func (s *canStopFlags) check(ctx context.Context, cl *client.Client) (*topology.StopVerdict, error) {
-	nodes, err := inspect.Nodes(ctx, cl)
+	nodes, err := peer.Nodes(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +130,7 @@ func (s *canStopFlags) check(ctx context.Context, cl *client.Client) (*topology.
 }
 
 // selected returns the nodes that the command line names, in the order of the layout.
-func (s *canStopFlags) selected(l *manage.LayoutStatus, nodes []inspect.NodeStatus) (ids []foci.NodeID, _ error) {
+func (s *canStopFlags) selected(l *topology.LayoutStatus, nodes []peer.NodeStatus) (ids []foci.NodeID, _ error) {
 	chosen := map[foci.NodeID]bool{}
 	for _, text := range s.nodes {
 		n, err := topology.FindNode(l, text)
@@ -160,7 +158,7 @@ var bootSuffix = regexp.MustCompile(`-[0-9a-f]{8}$`)
 
 // chooseByPlace adds the nodes that report one of the given machines or zones. It fails if a running node does not
 // report its machine or zone, whichever is asked for, because such a node may be anywhere.
-func chooseByPlace(chosen map[foci.NodeID]bool, nodes []inspect.NodeStatus, kind string, places []string, placeOf func(*report.NodeReport) string) error {
+func chooseByPlace(chosen map[foci.NodeID]bool, nodes []peer.NodeStatus, kind string, places []string, placeOf func(*report.NodeReport) string) error {
 	for _, place := range places {
 		found := false
 		for i := range nodes {

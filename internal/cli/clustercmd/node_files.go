@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/server/container"
 	"github.com/foci-store/foci/internal/server/credential"
@@ -31,7 +31,7 @@ type nodeFiles struct {
 
 // findNodeFiles returns nil if the command does not run on a node of the cluster. The argument dir is the value of --dir.
 func findNodeFiles(ctx context.Context, a *command.App, r *command.Remote, cl *client.Client, dir string) (*nodeFiles, error) {
-	nodes, err := inspect.Nodes(ctx, cl)
+	nodes, err := peer.Nodes(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func findNodeFiles(ctx context.Context, a *command.App, r *command.Remote, cl *c
 	return nil, nil
 }
 
-func openNodeFiles(dir string, nodes []inspect.NodeStatus) (_ *nodeFiles, err error) {
+func openNodeFiles(dir string, nodes []peer.NodeStatus) (_ *nodeFiles, err error) {
 	f := &nodeFiles{dir: dir}
 	f.Path = filepath.Join(dir, credential.KeyFile)
 	if f.keys, err = readClusterKeys(f.Path); err != nil {
@@ -66,9 +66,9 @@ func openNodeFiles(dir string, nodes []inspect.NodeStatus) (_ *nodeFiles, err er
 }
 
 // signsWith reports whether a key is the first cluster key of any node.
-func signsWith(nodes []inspect.NodeStatus, key auth.Key) bool {
+func signsWith(nodes []peer.NodeStatus, key auth.Key) bool {
 	public := auth.FixedKeys(key).PublicSealingKeys(time.Now())[0]
-	return slices.ContainsFunc(nodes, func(n inspect.NodeStatus) bool {
+	return slices.ContainsFunc(nodes, func(n peer.NodeStatus) bool {
 		return n.Node != nil && len(n.Node.SealingKeys) > 0 && bytes.Equal(n.Node.SealingKeys[0], public)
 	})
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
@@ -50,11 +49,11 @@ The exit status is 1 if a node in the layout does not respond.
 const epochColumn = 12
 
 func showNodes(ctx context.Context, a *command.App, c *client.Client) error {
-	nodes, err := inspect.Nodes(ctx, c)
+	nodes, err := peer.Nodes(ctx, c)
 	if err != nil {
 		return err
 	}
-	guests, err := inspect.Guests(ctx, c)
+	guests, err := peer.Guests(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -115,7 +114,7 @@ func countDisks(l *layout.Snapshot, node foci.NodeID) (n int) {
 
 // warnAboutNode prints a message for each vacant backend and each problem that a node reports, such as being out of
 // quorum, a blocked move, or a backend that is not ready, read-only or damaged.
-func warnAboutNode(a *command.App, n *inspect.NodeStatus, isAutomatic bool) {
+func warnAboutNode(a *command.App, n *peer.NodeStatus, isAutomatic bool) {
 	where := func(b *report.BackendReport) string {
 		if isAutomatic {
 			return "disk " + b.ID.Short()
@@ -164,7 +163,7 @@ func servedClients(s *report.NodeReport) (n uint64, took report.Latencies) {
 	return n, took
 }
 
-func nodeRow(n *inspect.NodeStatus) []string {
+func nodeRow(n *peer.NodeStatus) []string {
 	groups := make([]string, len(n.Groups))
 	for i, g := range n.Groups {
 		groups[i] = strconv.Itoa(int(g))

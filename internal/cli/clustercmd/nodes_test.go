@@ -6,15 +6,15 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // TestSickNodeIsShown: a node that answers but takes no writes must not look
 // like one that is well.
 func TestSickNodeIsShown(t *testing.T) {
-	node := func(backends ...report.BackendReport) *inspect.NodeStatus {
-		n := &inspect.NodeStatus{Name: "n1", Up: true, Node: &report.NodeReport{}}
+	node := func(backends ...report.BackendReport) *peer.NodeStatus {
+		n := &peer.NodeStatus{Name: "n1", Up: true, Node: &report.NodeReport{}}
 		for _, b := range backends {
 			b.Group = 1
 			n.Node.Backends = append(n.Node.Backends, b)
@@ -25,7 +25,7 @@ func TestSickNodeIsShown(t *testing.T) {
 	skew := node(full)
 	skew.Node.NotVoting = "its clock is wrong"
 	for _, c := range []struct {
-		n     *inspect.NodeStatus
+		n     *peer.NodeStatus
 		state string
 		why   string
 	}{

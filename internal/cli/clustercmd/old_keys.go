@@ -19,7 +19,6 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/remote/recovery"
 	"github.com/foci-store/foci/internal/remote/sealing"
@@ -172,7 +171,7 @@ func (k *oldKeys) appendMasters(path string) error {
 
 // recoverSecrets reports whether the old keys decrypt any stored secret. It also returns the gateway keys that still no
 // node can decrypt.
-func (k *oldKeys) recoverSecrets(ctx context.Context, s *client.Session, nodes []inspect.NodeStatus) (isFound bool, lost sealing.Lost, err error) {
+func (k *oldKeys) recoverSecrets(ctx context.Context, s *client.Session, nodes []peer.NodeStatus) (isFound bool, lost sealing.Lost, err error) {
 	if opening := slices.Concat(k.signers, k.unsealed.Cluster, k.unsealed.Older); len(opening) > 0 {
 		isFound, err = sealing.Recover(ctx, s, opening)
 	}
@@ -189,7 +188,7 @@ func (k *oldKeys) recoverSecrets(ctx context.Context, s *client.Session, nodes [
 // Finish recovers the secrets and the repositories, and stores the held item for the old credentials.
 func (k *oldKeys) Finish(ctx context.Context) error {
 	s := k.client.Session(client.SessionOptions{})
-	nodes, err := inspect.Nodes(ctx, k.client)
+	nodes, err := peer.Nodes(ctx, k.client)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/foci-store/foci/internal/backup/held"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -252,7 +251,7 @@ func (k *oldKeyStep) finish(ctx context.Context, cl *client.Client) error {
 	k.a.Message("the old cluster key may have been stolen, so replace everything that the key has signed or can open:")
 	k.a.Message("%s", reissueAdvice)
 	// Pass a dummy node without keys. It can decrypt nothing, so the call lists every secret.
-	remedies, err := secretsUnknownTo(ctx, cl, []inspect.NodeStatus{{Node: new(report.NodeReport)}})
+	remedies, err := secretsUnknownTo(ctx, cl, []peer.NodeStatus{{Node: new(report.NodeReport)}})
 	items, listErr := held.List(ctx, cl.Session(client.SessionOptions{}))
 	for _, it := range items {
 		if it.Kind == held.Provider { // A held provider has no record of its own yet.

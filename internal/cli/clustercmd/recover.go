@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
@@ -27,7 +26,7 @@ the change.
   # Print one JSON object per change
   foci layout history --json`,
 	}, func(ctx context.Context, cl *client.Client) error {
-		l, err := manage.Layout(ctx, cl)
+		l, err := topology.Layout(ctx, cl)
 		if err != nil {
 			return err
 		}
@@ -96,10 +95,10 @@ to keep.
 }
 
 func recoverLayout(ctx context.Context, a *command.App, cl *client.Client, s *changeFlags, from foci.NodeID) error {
-	one := func(plan bool) (*manage.Recovery, error) {
+	one := func(plan bool) (*topology.Recovery, error) {
 		ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 		defer cancel()
-		return manage.RecoverLayout(ctx, cl, from, plan, command.Invocation())
+		return topology.RecoverLayout(ctx, cl, from, plan, command.Invocation())
 	}
 	if s.dry || !s.yes {
 		plan, err := one(true)
@@ -125,7 +124,7 @@ func recoverLayout(ctx context.Context, a *command.App, cl *client.Client, s *ch
 	return printRecovery(a, done, "start")
 }
 
-func printRecovery(a *command.App, r *manage.Recovery, verbPhrase string) error {
+func printRecovery(a *command.App, r *topology.Recovery, verbPhrase string) error {
 	return a.Print(r, func() error {
 		if len(r.Silent) > 0 {
 			a.Message("these nodes do not respond: %s; layout changes that only they know are discarded", strings.Join(r.Silent, ", "))

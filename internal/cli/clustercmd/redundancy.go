@@ -11,10 +11,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/capacity"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -86,11 +86,11 @@ func (c *redundancyChange) gatherFacts(ctx context.Context) (s *redundancyFacts,
 	ctx, cancel := context.WithTimeout(ctx, c.remote.Timeout)
 	defer cancel()
 	l := c.layout() // A later layout could give ranges to a backend that the reports show as still opening.
-	nodes, err := inspect.Nodes(ctx, c.cl)
+	nodes, err := peer.Nodes(ctx, c.cl)
 	if err != nil {
 		return nil, err
 	}
-	buckets, _ := manage.Redundancies(ctx, c.cl.Session(client.SessionOptions{})) // Without the right to list the buckets, all data counts as one bucket.
+	buckets, _ := bucketlayout.Redundancies(ctx, c.cl.Session(client.SessionOptions{})) // Without the right to list the buckets, all data counts as one bucket.
 	s = &redundancyFacts{Cluster: topology.Capacity(l, nodes, buckets)}
 	s.present, err = s.Present()
 	return s, err

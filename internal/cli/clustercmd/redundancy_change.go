@@ -12,12 +12,12 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/capacity"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -82,7 +82,7 @@ func (c *redundancyChange) checkLocks(ctx context.Context, buckets []client.Buck
 			continue
 		}
 		one, cancel := context.WithTimeout(ctx, c.remote.Timeout)
-		_, err := manage.SetErasure(one, c.cl, c.layout().SubjectOf(b.Name), c.stepsOf(&b)[0], nil, manage.GroupOptions{DryRun: true})
+		_, err := bucketlayout.SetErasure(one, c.cl, c.layout().SubjectOf(b.Name), c.stepsOf(&b)[0], nil, bucketlayout.GroupOptions{DryRun: true})
 		if cancel(); foci.KindOf(err) == foci.Denied {
 			return err
 		}
@@ -180,8 +180,8 @@ func (c *redundancyChange) joinDefaultGroups(ctx context.Context) error {
 	if c.to.IsCoded() || !c.layout().HasDefaultBucket() {
 		return nil
 	}
-	plan, err := c.request(ctx, func(ctx context.Context, o manage.GroupOptions) (*report.GroupPlan, error) {
-		return manage.SetReplicas(ctx, c.cl, layout.DefaultBucket, manage.DefaultReplicas, o)
+	plan, err := c.request(ctx, func(ctx context.Context, o bucketlayout.GroupOptions) (*report.GroupPlan, error) {
+		return bucketlayout.SetReplicas(ctx, c.cl, layout.DefaultBucket, bucketlayout.DefaultReplicas, o)
 	})
 	if err != nil {
 		return err
@@ -190,12 +190,12 @@ func (c *redundancyChange) joinDefaultGroups(ctx context.Context) error {
 }
 
 func (c *redundancyChange) setDefaultCode(ctx context.Context, code string) error {
-	if manage.DefaultErasureOf(c.cl) == nil && code == client.ErasureOff {
+	if bucketlayout.DefaultErasureOf(c.cl) == nil && code == client.ErasureOff {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.remote.Timeout)
 	defer cancel()
-	return manage.SetDefaultErasure(ctx, c.cl, code, nil, manage.GroupOptions{AcceptLowerRedundancy: true, AcceptMoreReplicas: true, Why: command.Invocation()})
+	return bucketlayout.SetDefaultErasure(ctx, c.cl, code, nil, bucketlayout.GroupOptions{AcceptLowerRedundancy: true, AcceptMoreReplicas: true, Why: command.Invocation()})
 }
 
 func (c *redundancyChange) setReplicas(ctx context.Context, n int, bestTolerance bool) error {
@@ -203,9 +203,9 @@ func (c *redundancyChange) setReplicas(ctx context.Context, n int, bestTolerance
 	if c.to.IsCoded() { // Do not advance the bar, because converting the buckets is most of the work.
 		advance = func(float64) {}
 	}
-	plan, err := c.request(ctx, func(ctx context.Context, o manage.GroupOptions) (*report.GroupPlan, error) {
+	plan, err := c.request(ctx, func(ctx context.Context, o bucketlayout.GroupOptions) (*report.GroupPlan, error) {
 		o.BestTolerance = bestTolerance
-		return manage.SetReplicas(ctx, c.cl, "", n, o)
+		return bucketlayout.SetReplicas(ctx, c.cl, "", n, o)
 	})
 	if err != nil {
 		return err
@@ -293,8 +293,8 @@ func (c *redundancyChange) startBuckets(ctx context.Context) (running []*report.
 func (c *redundancyChange) start(ctx context.Context, b *client.Bucket, groups []foci.Group, advance func(float64)) (running *report.GroupPlan, err error) {
 	codes := c.stepsOf(b)
 	for step, code := range codes {
-		plan, err := c.request(ctx, func(ctx context.Context, o manage.GroupOptions) (*report.GroupPlan, error) {
-			return manage.SetErasure(ctx, c.cl, b.Name, code, groups, o)
+		plan, err := c.request(ctx, func(ctx context.Context, o bucketlayout.GroupOptions) (*report.GroupPlan, error) {
+			return bucketlayout.SetErasure(ctx, c.cl, b.Name, code, groups, o)
 		})
 		if err != nil {
 			return nil, err
@@ -311,10 +311,10 @@ func (c *redundancyChange) start(ctx context.Context, b *client.Bucket, groups [
 
 // request starts one change. It first waits for a running change or rebuild, during which the nodes would refuse the
 // request. The earlier steps leave garbage, so request compacts the disks before it gives up for lack of space.
-func (c *redundancyChange) request(ctx context.Context, send func(context.Context, manage.GroupOptions) (*report.GroupPlan, error)) (*report.GroupPlan, error) {
+func (c *redundancyChange) request(ctx context.Context, send func(context.Context, bucketlayout.GroupOptions) (*report.GroupPlan, error)) (*report.GroupPlan, error) {
 	for hasCompacted, hasWaited := false, false; ; {
 		one, cancel := context.WithTimeout(ctx, c.remote.Timeout)
-		plan, err := send(one, manage.GroupOptions{AcceptLowerRedundancy: true, Why: command.Invocation()})
+		plan, err := send(one, bucketlayout.GroupOptions{AcceptLowerRedundancy: true, Why: command.Invocation()})
 		cancel()
 		switch refusal, _ := errors.AsType[*foci.Error](err); {
 		case err == nil: // Only the JSON output lists the steps.

@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
@@ -248,7 +247,7 @@ func TestStatusOfMachines(t *testing.T) {
 		if status, out, errs := c.try("node can-stop n1", ""); status == command.StatusDone || manualWords.MatchString(out+errs) {
 			t.Errorf("foci node can-stop: status %d: %s%s", status, out, errs)
 		}
-		var s checkup.Summary
+		var s doctor.Summary
 		_, out, _ := c.try("status --json", "")
 		c.check(json.Unmarshal([]byte(out), &s))
 		if len(s.Machines) != 4 || s.Machines[i].Up || len(s.Machines[i].Disks) != 1 || s.Placement.Replicas != 3 {

@@ -17,7 +17,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -253,12 +252,12 @@ func TestUnexplainedOutageAsAdvised(t *testing.T) {
 		c.put("docs/kept", keptContent)
 		isClosed.Store(true)
 		c.check(errors.Join(c.Stop(2), c.Start(2)))
-		outage := c.statusWhen("the outage", func(s *checkup.Summary) bool {
+		outage := c.statusWhen("the outage", func(s *doctor.Summary) bool {
 			return len(s.Findings) > 0 && s.Findings[0].Code == doctor.Unavailable
 		}).Findings[0]
 		c.awaitOutput(strings.TrimPrefix(outage.Steps[0].See[0], "foci "), "in the firewall")
 		isClosed.Store(false)
-		c.statusWhen("the end of the outage", func(s *checkup.Summary) bool { return len(s.Findings) == 0 })
+		c.statusWhen("the end of the outage", func(s *doctor.Summary) bool { return len(s.Findings) == 0 })
 		c.prints("get --read all docs/kept", keptContent)
 	})
 }

@@ -25,12 +25,11 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -261,13 +260,13 @@ func TestOutOfSyncAsAdvised(t *testing.T) {
 			return nil
 		})
 		w := lapseWatch{t, doctor.OutOfSync, func() []doctor.Finding {
-			nodes := make([]inspect.NodeStatus, 2)
+			nodes := make([]peer.NodeStatus, 2)
 			for i := range nodes {
 				text, err := json.Marshal(c.Nodes[i].Status())
 				c.check(errors.Join(err, json.Unmarshal(text, &nodes[i].Node)))
 				nodes[i].Node.Uptime += 2 * every
 			}
-			return doctor.Health(nodes, new(manage.LayoutStatus), cut.Add(every+time.Hour))
+			return doctor.Reported(nodes, new(topology.LayoutStatus), cut.Add(every+time.Hour))
 		}}
 		found := w.await("have not been synchronized for 25h")
 		moveTo()
@@ -298,7 +297,7 @@ func TestKeeperWithoutVoteAsAdvised(t *testing.T) {
 		dir := filepath.Join(c.Dir(1), "keeper")
 		c.check(errors.Join(c.Stop(1), os.RemoveAll(dir), os.WriteFile(dir, nil, 0o600), c.Start(1)))
 		w := lapseWatch{t, doctor.Layout, func() []doctor.Finding {
-			o, err := checkup.Observe(t.Context(), client.Hosted(c.Nodes[0].Peer()), checkup.Options{Wait: time.Minute})
+			o, err := doctor.Observe(t.Context(), client.Hosted(c.Nodes[0].Peer()), doctor.Options{Wait: time.Minute})
 			c.check(err)
 			c.check(o.LayoutErr)
 			for i := range o.Nodes {
@@ -306,7 +305,7 @@ func TestKeeperWithoutVoteAsAdvised(t *testing.T) {
 					n.Uptime += time.Hour
 				}
 			}
-			return doctor.Health(o.Nodes, o.Layout, o.Time.Add(time.Hour))
+			return doctor.Reported(o.Nodes, o.Layout, o.Time.Add(time.Hour))
 		}}
 		w.await("does not vote")
 		c.check(errors.Join(c.Stop(1), os.Remove(dir), c.Start(1)))

@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -93,7 +92,7 @@ This command needs an administrator credential, such as the admin.credential fil
 }
 
 func runRepair(ctx context.Context, a *command.App, c *client.Client, s *taskFlags) error {
-	t := task[report.ComparisonReport]{client: c, requestReports: manage.Comparisons, run: comparisonRun, add: addComparison}
+	t := task[report.ComparisonReport]{client: c, requestReports: topology.Comparisons, run: comparisonRun, add: addComparison}
 	all, err := t.follow(ctx, s)
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -23,7 +23,7 @@ const rebuildPatience = 2 * time.Minute
 func checkShards(ctx context.Context, a *command.App, c *client.Client, s *taskFlags, names diskNames) error {
 	for last, progress := int64(-1), time.Now(); ; {
 		one, cancel := context.WithTimeout(ctx, s.Timeout)
-		nodes, _ := inspect.Nodes(one, c) // Ignore the error, because each affected node's status reports the timeout too.
+		nodes, _ := peer.Nodes(one, c) // Ignore the error, because each affected node's status reports the timeout too.
 		cancel()
 		if ctx.Err() != nil {
 			return foci.Errorf(foci.Canceled, "the command was stopped: %w", context.Cause(ctx))
@@ -45,7 +45,7 @@ func checkShards(ctx context.Context, a *command.App, c *client.Client, s *taskF
 }
 
 // canRebuild reports whether some backend has missing shards that it is able to rebuild.
-func canRebuild(nodes []inspect.NodeStatus) bool {
+func canRebuild(nodes []peer.NodeStatus) bool {
 	for i := range nodes {
 		if nodes[i].Node == nil {
 			continue
@@ -70,7 +70,7 @@ func sumProblems(names diskNames, backends []report.BackendReport) []report.Back
 
 // reportShards prints a message for each backend that lacks shards. It fails if there is such a backend, or if a node
 // has not reported.
-func reportShards(a *command.App, names diskNames, nodes []inspect.NodeStatus) (err error) {
+func reportShards(a *command.App, names diskNames, nodes []peer.NodeStatus) (err error) {
 	lacking := 0
 	for i := range nodes {
 		n := &nodes[i]
@@ -98,7 +98,7 @@ func reportShards(a *command.App, names diskNames, nodes []inspect.NodeStatus) (
 }
 
 // reportDamage prints a message for each served backend that has damaged records, and fails if there is such a backend.
-func reportDamage(a *command.App, names diskNames, nodes []inspect.NodeStatus) error {
+func reportDamage(a *command.App, names diskNames, nodes []peer.NodeStatus) error {
 	damaged := 0
 	for i := range nodes {
 		n := &nodes[i]

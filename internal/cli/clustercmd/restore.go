@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/jobs/backups"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/server/settings"
@@ -247,7 +247,7 @@ func explainRestoreStalls(ctx context.Context, a *command.App, cl *client.Client
 // an older release does not identify that key, so the key is unknown until a node has tried its own keys.
 func lockoutWarnings(ctx context.Context, a *command.App, cl *client.Client) (warnings []string) {
 	const needKey = " need the cluster key of the old cluster: give it to foci cluster-key recover --old-key FILE, or "
-	nodes, _ := inspect.Nodes(ctx, cl) // Without the nodes' keys, there is nothing to compare.
+	nodes, _ := peer.Nodes(ctx, cl) // Without the nodes' keys, there is nothing to compare.
 	if names := bucketcmd.LockedOutUsers(ctx, a, cl, nodes); len(names) > 0 {
 		warnings = append(warnings, "the secrets of "+command.Plural(len(names), "S3 user")+needKey+"issue new secrets with foci user rotate-secret NAME --only; foci doctor lists the users")
 	}

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/lifecycle"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/provision"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/testing/authtest"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"

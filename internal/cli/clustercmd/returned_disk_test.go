@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/core/healing"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
@@ -68,7 +68,7 @@ func TestReturnedDiskIsErasedLast(t *testing.T) {
 		awaitKept(report.DiskKept, "may be unreadable")
 
 		c.check(c.Start(1))
-		c.awaitHealing("the disk to be taken back", func(s *manage.HealingStatus) bool { return hasAction(s, "taking it back") && len(s.Backends) == 0 })
+		c.awaitHealing("the disk to be taken back", func(s *topology.HealingStatus) bool { return hasAction(s, "taking it back") && len(s.Backends) == 0 })
 		awaitFindings(t, "the finding to go away", func(found []doctor.Finding) bool {
 			return !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Kind == doctor.HealingWaits })
 		}, "-R", c.Addrs[0])

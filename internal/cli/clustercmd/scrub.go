@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/server/settings"
 )
@@ -52,10 +52,10 @@ Except with --status, the command needs an administrator credential.
 }
 
 // scrubs holds the scrub reports of all nodes.
-type scrubs = []inspect.ProcessStatus[[]report.ScrubReport]
+type scrubs = []peer.ProcessStatus[[]report.ScrubReport]
 
 func runScrub(ctx context.Context, a *command.App, c *client.Client, s *taskFlags) error {
-	t := task[report.ScrubReport]{client: c, requestReports: manage.Scrubs, run: scrubRun, add: addScrub}
+	t := task[report.ScrubReport]{client: c, requestReports: topology.Scrubs, run: scrubRun, add: addScrub}
 	all, err := t.follow(ctx, s)
 	if err != nil {
 		return err

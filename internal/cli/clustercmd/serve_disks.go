@@ -16,7 +16,6 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/server"
@@ -128,11 +127,11 @@ func describeCA(s *server.Server) [][2]string {
 func describeSafety(ctx context.Context, n *node.Node) [][2]string {
 	own := client.Hosted(n.Peer())
 	defer own.Close() // The node's peer stays open.
-	o, err := checkup.Observe(ctx, own, checkup.Options{Wait: figuresWait, Figures: true})
+	o, err := doctor.Observe(ctx, own, doctor.Options{Wait: figuresWait, Figures: true})
 	if err != nil || !o.Snapshot.IsAutomatic() {
 		return nil
 	}
-	l, s := o.Snapshot, o.Summarize(new(checkup.Diagnosis))
+	l, s := o.Snapshot, o.Summarize(new(doctor.Diagnosis))
 	newBuckets := *cmp.Or(l.DefaultErasure, &layout.Placement{Groups: l.GroupsOf("")})
 	space := fmt.Sprintf("%s on %s", topology.RedundancyText(newBuckets), display.Plural(s.Disks.Total, "disk"))
 	if room := s.Capacity.Room; room != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/localcluster"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/transport/auth"
 )

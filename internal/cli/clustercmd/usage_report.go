@@ -11,9 +11,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/server/settings"
@@ -63,7 +63,7 @@ func showUsage(ctx context.Context, a *command.App, cl *client.Client, onlySpace
 	if err != nil {
 		return err
 	}
-	redundancies, err := manage.Redundancies(ctx, s)
+	redundancies, err := bucketlayout.Redundancies(ctx, s)
 	if err != nil {
 		a.Message("cannot determine the redundancy of the buckets: %v", err)
 	}
@@ -72,8 +72,8 @@ func showUsage(ctx context.Context, a *command.App, cl *client.Client, onlySpace
 			return err
 		}
 	}
-	nodes, err := inspect.Nodes(ctx, cl)
-	mayNotSee := errors.Is(err, foci.Denied) || !slices.ContainsFunc(nodes, func(n inspect.NodeStatus) bool { return n.Node != nil })
+	nodes, err := peer.Nodes(ctx, cl)
+	mayNotSee := errors.Is(err, foci.Denied) || !slices.ContainsFunc(nodes, func(n peer.NodeStatus) bool { return n.Node != nil })
 	switch {
 	case mayNotSee && !onlySpace:
 		return nil
@@ -87,12 +87,12 @@ func showUsage(ctx context.Context, a *command.App, cl *client.Client, onlySpace
 	return spaceUsage(ctx, a, cl, nodes, all, redundancies)
 }
 
-func bucketUsages(a *command.App, all map[string]client.Usage, redundancies map[string]manage.Redundancy) error {
+func bucketUsages(a *command.App, all map[string]client.Usage, redundancies map[string]bucketlayout.Redundancy) error {
 	isCompressed := slices.ContainsFunc(slices.Collect(maps.Values(all)), func(u client.Usage) bool { return u.StoredBytes < u.TotalBytes() })
 	var rows [][]string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		u := all[name]
-		var r *manage.Redundancy
+		var r *bucketlayout.Redundancy
 		if known, ok := redundancies[name]; ok {
 			r = &known
 		}
@@ -100,7 +100,7 @@ func bucketUsages(a *command.App, all map[string]client.Usage, redundancies map[
 			line := struct {
 				Bucket string `json:"bucket"`
 				client.Usage
-				Redundancy *manage.Redundancy `json:"redundancy,omitempty"`
+				Redundancy *bucketlayout.Redundancy `json:"redundancy,omitempty"`
 			}{name, u, r}
 			if err := a.Print(line, nil); err != nil {
 				return err
@@ -130,7 +130,7 @@ func bucketUsages(a *command.App, all map[string]client.Usage, redundancies map[
 }
 
 // redundancyCells returns the last cells of a bucket's row, and prints the bucket's problems. The redundancy may be nil.
-func redundancyCells(a *command.App, bucket string, r *manage.Redundancy) []string {
+func redundancyCells(a *command.App, bucket string, r *bucketlayout.Redundancy) []string {
 	if r == nil {
 		return slices.Repeat([]string{"-"}, 6)
 	}
@@ -144,11 +144,11 @@ func redundancyCells(a *command.App, bucket string, r *manage.Redundancy) []stri
 }
 
 func backendUsage(ctx context.Context, a *command.App, cl *client.Client) error {
-	nodes, err := inspect.Nodes(ctx, cl)
+	nodes, err := peer.Nodes(ctx, cl)
 	if err != nil {
 		return err
 	}
-	isCompressed := slices.ContainsFunc(nodes, func(n inspect.NodeStatus) bool {
+	isCompressed := slices.ContainsFunc(nodes, func(n peer.NodeStatus) bool {
 		return n.Node != nil && slices.ContainsFunc(n.Node.Backends, func(b report.BackendReport) bool { return b.SavedBytes > 0 })
 	})
 	var rows [][]string

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
-	"github.com/foci-store/foci/internal/manage"
 )
 
 // trashTimeout limits how long foci usage measures the trash of the file systems.
@@ -42,7 +42,7 @@ func (s *bucketShares) add(u client.Usage, diskBytes, trash int64) {
 // diskTotals sums the reports of the backends.
 type diskTotals struct{ live, garbage, history, leftovers, indexes, other int64 }
 
-func sumBackends(nodes []inspect.NodeStatus) (t diskTotals) {
+func sumBackends(nodes []peer.NodeStatus) (t diskTotals) {
 	used := map[uint64]int64{} // used holds each device's used space apart from Foci's logs and indexes.
 	isMeasured := map[uint64]bool{}
 	for _, n := range nodes {
@@ -95,8 +95,8 @@ func divideSpace(t diskTotals, s bucketShares) []spacePart {
 	}
 }
 
-// spaceUsage prints what fills the disks. The arguments are the results of [client.Session.Usages] and [manage.Redundancies].
-func spaceUsage(ctx context.Context, a *command.App, cl *client.Client, nodes []inspect.NodeStatus, all map[string]client.Usage, redundancies map[string]manage.Redundancy) error {
+// spaceUsage prints what fills the disks. The arguments are the results of [client.Session.Usages] and [bucketlayout.Redundancies].
+func spaceUsage(ctx context.Context, a *command.App, cl *client.Client, nodes []peer.NodeStatus, all map[string]client.Usage, redundancies map[string]bucketlayout.Redundancy) error {
 	for _, n := range nodes {
 		if n.Node == nil {
 			a.Message("the space of node %s is not counted, because it does not respond: %s", n.Name, n.Error)

@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 func TestSpaceAddsUp(t *testing.T) {
 	disk := report.GrowthReport{Device: 1, Total: 10_000, Free: 4_000}
 	backend := report.BackendReport{LogBytes: 2_500, LiveBytes: 2_100, GarbageBytes: 400, HistoryBytes: 100, LeftoverBytes: 100, IndexBytes: 50, Growth: disk}
-	nodes := []inspect.NodeStatus{{Node: &report.NodeReport{Backends: []report.BackendReport{backend, backend}}}, {}}
+	nodes := []peer.NodeStatus{{Node: &report.NodeReport{Backends: []report.BackendReport{backend, backend}}}, {}}
 	var shares bucketShares
 	shares.add(client.Usage{Bytes: 500, VersionBytes: 250, UploadBytes: 125, ChunkBytes: 1_000}, 2_000, 0)
 	shares.add(client.Usage{Bytes: 1_000}, 2_000, 500)

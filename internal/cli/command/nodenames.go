@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 )
@@ -13,7 +12,7 @@ import (
 // learnNodeNames remembers the names of the cluster's nodes for the messages of this command.
 func (a *App) learnNodeNames(c *client.Client) {
 	var nodes []layout.Node
-	for _, r := range inspect.Routes(c) {
+	for _, r := range peer.Routes(c) {
 		nodes = append(nodes, layout.Node{ID: r.ID, Name: r.Name})
 	}
 	a.knownNodes.Store(&nodes)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/server/contexts"
 )
@@ -80,7 +80,7 @@ func (r *Remote) saveMembers(c *client.Client) {
 	if r.UsedContext.Name == "" {
 		return
 	}
-	nodes, tables := inspect.Routes(c), map[foci.Table]bool{}
+	nodes, tables := peer.Routes(c), map[foci.Table]bool{}
 	for _, n := range nodes {
 		for _, a := range n.Addrs {
 			tables[a.Table] = tables[a.Table] || a.Used

@@ -11,7 +11,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 const (
@@ -72,7 +72,7 @@ func watchStalls(ctx context.Context, progress func() int64, down func() []strin
 func downNodes(ctx context.Context, c *client.Client) (names []string) {
 	ctx, cancel := context.WithTimeout(ctx, stallProbeTimeout)
 	defer cancel()
-	for n := range inspect.NodeStates(ctx, c) {
+	for n := range peer.NodeStates(ctx, c) {
 		if !n.Up && len(n.Groups) > 0 {
 			names = append(names, n.Name)
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/otlp"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -51,7 +51,7 @@ const traceWait = 3 * time.Second
 func (a *App) showTrace(ctx context.Context, c *client.Client, id foci.TraceID) {
 	ctx, cancel := context.WithTimeout(ctx, traceWait)
 	defer cancel()
-	steps, err := inspect.Trace(ctx, c, id)
+	steps, err := peer.Trace(ctx, c, id)
 	a.Message("trace %v", id)
 	for i := range steps {
 		a.Message("%s", StepLine(&steps[i], steps[0].At))

@@ -12,11 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
@@ -57,7 +56,7 @@ func spaceNotes(ctx context.Context, cl *client.Client, l *layout.Layout) (notes
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	all, _ := manage.Redundancies(ctx, cl.Session(client.SessionOptions{})) // The findings report the nodes that do not respond.
+	all, _ := bucketlayout.Redundancies(ctx, cl.Session(client.SessionOptions{})) // The findings report the nodes that do not respond.
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		b, r := cl.Bucket(name), all[name]
 		if why, remedy := topology.SpaceAdvice(&b, &r); why != "" {
@@ -68,7 +67,7 @@ func spaceNotes(ctx context.Context, cl *client.Client, l *layout.Layout) (notes
 }
 
 func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
-	o, err := checkup.Observe(ctx, cl, checkup.Options{Probe: true})
+	o, err := doctor.Observe(ctx, cl, doctor.Options{Probe: true})
 	if err != nil {
 		return err
 	}
@@ -105,7 +104,7 @@ func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 		}
 	}
 	if hidden > 0 {
-		a.Message("%s", checkup.HiddenText(hidden))
+		a.Message("%s", doctor.HiddenText(hidden))
 	}
 	if len(d.Findings)+hidden > 0 {
 		return command.ErrReported

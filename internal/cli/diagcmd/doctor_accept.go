@@ -13,7 +13,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
@@ -72,7 +71,7 @@ func setAccepted(ctx context.Context, a *command.App, cl *client.Client, ids []s
 	if len(ids) == 0 {
 		return changeRisks(ctx, cl, peer.Of(cl).Layout().AcceptedRisks, accept)
 	}
-	o, err := checkup.Observe(ctx, cl, checkup.Options{Probe: true})
+	o, err := doctor.Observe(ctx, cl, doctor.Options{Probe: true})
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -64,7 +64,7 @@ func showEvents(ctx context.Context, a *command.App, c *client.Client, timeout t
 	seen, silent := map[foci.NodeID]time.Time{}, map[foci.NodeID]bool{}
 	for {
 		limited, cancel := context.WithTimeout(ctx, timeout)
-		all, err := inspect.Events(limited, c, seen)
+		all, err := peer.Events(limited, c, seen)
 		cancel()
 		if ctx.Err() != nil || err != nil && !follow {
 			return err

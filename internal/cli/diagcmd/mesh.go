@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/server/settings"
 )
@@ -47,7 +47,7 @@ node's resource limits and their five largest users. The user - stands for all u
 		if f.class != "" && new(foci.Class).UnmarshalText([]byte(f.class)) != nil {
 			return command.Usagef("--class %.80q: want ping, state, reg, bulk or recovery", f.class)
 		}
-		all, err := inspect.Mesh(ctx, c)
+		all, err := peer.Mesh(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -61,7 +61,7 @@ node's resource limits and their five largest users. The user - stands for all u
 }
 
 // printMesh prints the links of all processes.
-func printMesh(a *command.App, all []inspect.ProcessStatus[report.MeshStatus], f *meshFilter, limits bool) error {
+func printMesh(a *command.App, all []peer.ProcessStatus[report.MeshStatus], f *meshFilter, limits bool) error {
 	names := processNames(all)
 	var rows, forwards, copies, shares [][]string
 	for i := range all {
@@ -106,7 +106,7 @@ func printMesh(a *command.App, all []inspect.ProcessStatus[report.MeshStatus], f
 type meshFilter struct{ node, class, state string }
 
 // apply removes the links and channels that the filter does not select from a report.
-func (f *meshFilter) apply(p *inspect.ProcessStatus[report.MeshStatus], names map[foci.NodeID]string) {
+func (f *meshFilter) apply(p *peer.ProcessStatus[report.MeshStatus], names map[foci.NodeID]string) {
 	if p.Is == nil || *f == (meshFilter{}) {
 		return
 	}
@@ -129,7 +129,7 @@ func (f *meshFilter) apply(p *inspect.ProcessStatus[report.MeshStatus], names ma
 }
 
 // processNames maps the ID of each process to its name.
-func processNames[T any](all []inspect.ProcessStatus[T]) map[foci.NodeID]string {
+func processNames[T any](all []peer.ProcessStatus[T]) map[foci.NodeID]string {
 	names := make(map[foci.NodeID]string, len(all))
 	for _, p := range all {
 		names[p.ID] = p.Name
@@ -150,7 +150,7 @@ func nameOf(names map[foci.NodeID]string, id foci.NodeID) string {
 
 const meshHeader = "FROM TO CLASS N TABLE STATE P50 ~P99 ~QUEUED ~IN-FLIGHT ~SENT ~MOVED ~AGE ~REMOTE ~LOCAL LAST-CLOSE"
 
-func meshRows(p *inspect.ProcessStatus[report.MeshStatus], names map[foci.NodeID]string) [][]string {
+func meshRows(p *peer.ProcessStatus[report.MeshStatus], names map[foci.NodeID]string) [][]string {
 	if p.Is == nil {
 		return [][]string{{p.Name, "-", "-", "-", "-", "no response", "-", "-", "-", "-", "-", "-", "-", "-", "-", p.Error}}
 	}
@@ -180,7 +180,7 @@ func meshRows(p *inspect.ProcessStatus[report.MeshStatus], names map[foci.NodeID
 
 // forwardRow returns the table row for the requests that a process has relayed, or nil if it has
 // relayed none.
-func forwardRow(p *inspect.ProcessStatus[report.MeshStatus]) [][]string {
+func forwardRow(p *peer.ProcessStatus[report.MeshStatus]) [][]string {
 	if p.Is == nil || p.Is.Forwarded == (report.RelayStatus{}) {
 		return nil
 	}
@@ -192,7 +192,7 @@ func forwardRow(p *inspect.ProcessStatus[report.MeshStatus]) [][]string {
 
 // forwarderRow returns the table row for the content that a node has forwarded to other replicas, or nil
 // if it has forwarded none.
-func forwarderRow(p *inspect.ProcessStatus[report.MeshStatus]) [][]string {
+func forwarderRow(p *peer.ProcessStatus[report.MeshStatus]) [][]string {
 	if p.Is == nil || p.Is.Forwarder == (report.ForwarderStatus{}) {
 		return nil
 	}
@@ -256,7 +256,7 @@ const sharesHeader = "NODE LIMIT USED OF HELD-BY"
 
 // shareRows returns a table row for each of a node's limits that is in use, with the principals
 // that use the most.
-func shareRows(p *inspect.ProcessStatus[report.MeshStatus]) [][]string {
+func shareRows(p *peer.ProcessStatus[report.MeshStatus]) [][]string {
 	if p.Is == nil {
 		return nil
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -29,7 +29,7 @@ func TestMeshFilter(t *testing.T) {
 			l.Peer.Node = foci.NodeID{to}
 			return l
 		}
-		p := inspect.ProcessStatus[report.MeshStatus]{Name: "n1", Is: &report.MeshStatus{Links: []report.LinkStatus{
+		p := peer.ProcessStatus[report.MeshStatus]{Name: "n1", Is: &report.MeshStatus{Links: []report.LinkStatus{
 			link(2, true, "up", report.ChannelStatus{Class: foci.Ping, State: "open"}, report.ChannelStatus{Class: foci.Reg, State: "open"}),
 			link(3, false, "down", report.ChannelStatus{Class: foci.Ping, State: "opening"}),
 		}}}
@@ -46,7 +46,7 @@ func TestMeshFilter(t *testing.T) {
 
 // TestNoRelayHasNoName: the command's own process has no id, and neither has the relay of a direct leg.
 func TestNoRelayHasNoName(t *testing.T) {
-	names := processNames([]inspect.ProcessStatus[report.MeshStatus]{{Name: "this client", Self: true}, {Name: "n1", ID: foci.NodeID{1}}})
+	names := processNames([]peer.ProcessStatus[report.MeshStatus]{{Name: "this client", Self: true}, {Name: "n1", ID: foci.NodeID{1}}})
 	if none, n1 := nameOf(names, foci.NodeID{}), nameOf(names, foci.NodeID{1}); none != "-" || n1 != "n1" {
 		t.Errorf("no relay is called %q, n1 is called %q", none, n1)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -63,15 +63,15 @@ func showRoute(ctx context.Context, a *command.App, cl *client.Client, f *routeF
 		}
 	}
 	if f.key == "" {
-		inspect.Measure(ctx, cl)
-		return printRoutes(a, inspect.Routes(cl), f, class)
+		peer.Measure(ctx, cl)
+		return printRoutes(a, peer.Routes(cl), f, class)
 	}
 	name, err := command.ParseName(f.key)
 	if err != nil {
 		return err
 	}
-	inspect.Measure(ctx, cl)
-	owners, err := inspect.Owners(cl, name, class)
+	peer.Measure(ctx, cl)
+	owners, err := peer.Owners(cl, name, class)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func showRoute(ctx context.Context, a *command.App, cl *client.Client, f *routeF
 }
 
 // printOwners prints the paths to the owners of an object.
-func printOwners(a *command.App, owners []inspect.OwnerPath) error {
+func printOwners(a *command.App, owners []peer.OwnerPath) error {
 	var rows [][]string
 	for _, o := range owners {
 		if a.JSON {
@@ -104,11 +104,11 @@ func printOwners(a *command.App, owners []inspect.OwnerPath) error {
 }
 
 // printRoutes prints the nodes with the paths to them, and the table of each class.
-func printRoutes(a *command.App, routes []inspect.Route, f *routeFlags, class foci.Class) error {
+func printRoutes(a *command.App, routes []peer.Route, f *routeFlags, class foci.Class) error {
 	var paths, classes [][]string
 	for i := range routes {
 		r := &routes[i]
-		r.Addrs = filtered(r.Addrs, func(addr inspect.RouteAddr) bool { return f.table < 0 || int(addr.Table) == f.table })
+		r.Addrs = filtered(r.Addrs, func(addr peer.RouteAddr) bool { return f.table < 0 || int(addr.Table) == f.table })
 		r.Tables = filtered(r.Tables, func(t report.TableStatus) bool { return f.table < 0 || int(t.Table) == f.table })
 		r.Classes = filtered(r.Classes, func(c report.ClassTable) bool {
 			return (f.table < 0 || int(c.Table) == f.table) && (f.class == "" || c.Class == class)
@@ -142,7 +142,7 @@ func filtered[T any](all []T, keep func(T) bool) []T {
 }
 
 // pathRows returns a table row for each address of a node.
-func pathRows(r *inspect.Route) (rows [][]string) {
+func pathRows(r *peer.Route) (rows [][]string) {
 	told := r.ToldBy
 	if told == "" {
 		told = "-"
@@ -183,7 +183,7 @@ func health(tables []report.TableStatus, table foci.Table) []string {
 
 // classRows returns table rows that show which route table each class uses for a node. Adjacent
 // classes with the same table and reason share a row.
-func classRows(r *inspect.Route) (rows [][]string) {
+func classRows(r *peer.Route) (rows [][]string) {
 	for i, c := range r.Classes {
 		if last := len(rows) - 1; i > 0 && r.Classes[i-1].Table == c.Table && r.Classes[i-1].Why == c.Why {
 			rows[last][2] = strings.Join([]string{rows[last][2], c.Class.String()}, ",")

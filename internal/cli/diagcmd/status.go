@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
@@ -19,11 +18,11 @@ import (
 const statusWait = 4 * time.Second
 
 // healthStatuses maps the health to the exit status. The statuses 1 to 4 have the same meaning in all commands.
-var healthStatuses = map[checkup.Health]command.Exit{checkup.Warning: 5, checkup.Critical: 6}
+var healthStatuses = map[doctor.Health]command.Exit{doctor.HealthWarning: 5, doctor.HealthCritical: 6}
 
 // statusResult is the output of foci status --json.
 type statusResult struct {
-	*checkup.Summary
+	*doctor.Summary
 	HiddenFindings int `json:"hidden_findings,omitempty"`
 }
 
@@ -46,7 +45,7 @@ node can be reached.
   # Print the disk failures that the cluster tolerates
   foci status --json | jq .tolerates.disks`,
 	}, func(ctx context.Context, cl *client.Client) error {
-		o, err := checkup.Observe(ctx, cl, checkup.Options{Wait: statusWait, Figures: true})
+		o, err := doctor.Observe(ctx, cl, doctor.Options{Wait: statusWait, Figures: true})
 		if err != nil {
 			return err
 		}
@@ -81,8 +80,8 @@ const (
 
 // statusScreen returns the lines of a summary. The lines that the other rows do not use go to the findings first, and
 // then to the notes.
-func statusScreen(s *checkup.Summary) []string {
-	rows := append([]checkup.Row{
+func statusScreen(s *doctor.Summary) []string {
+	rows := append([]doctor.Row{
 		{Label: "cluster", Text: s.Title()},
 		{Label: "health", Text: strings.ToUpper(string(s.Health)) + ": " + s.Reason},
 	}, s.Rows()...)
@@ -96,7 +95,7 @@ func statusScreen(s *checkup.Summary) []string {
 		}
 	}
 	if s.Hidden > 0 {
-		lines = append(lines, "", checkup.HiddenText(s.Hidden))
+		lines = append(lines, "", doctor.HiddenText(s.Hidden))
 	}
 	lines = appendFindings(lines, s.Findings, "finding", "remedies")
 	return appendFindings(lines, s.Notes, "note", "details")

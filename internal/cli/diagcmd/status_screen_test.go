@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
@@ -13,9 +12,9 @@ func TestStatusFitsOnOneScreen(t *testing.T) {
 	for _, word := range []string{"word ", "unbroken", "\x1b[2J\n", "漢"} {
 		for _, findings := range []int{0, 1, 2, 5, 1000} {
 			long := strings.Repeat(word, 300)
-			s := &checkup.Summary{
-				Cluster: long, Reason: long, Tolerates: checkup.Tolerance{Bucket: long},
-				Repairs: []checkup.Repair{{What: long}}, Skipped: []checkup.Skipped{{Check: long}},
+			s := &doctor.Summary{
+				Cluster: long, Reason: long, Tolerates: doctor.Tolerance{Bucket: long},
+				Repairs: []doctor.Repair{{What: long}}, Skipped: []doctor.Skipped{{Check: long}},
 			}
 			for range findings {
 				s.Findings = append(s.Findings, doctor.Finding{Kind: doctor.Disk, Thing: long})

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/server/settings"
 )
@@ -64,9 +64,9 @@ func txnsCommand(a *command.App) *cobra.Command {
 func watchTxns(ctx context.Context, a *command.App, cl *client.Client, watch bool, every, timeout time.Duration) error {
 	for {
 		one, cancel := context.WithTimeout(ctx, timeout)
-		all, err := inspect.Txns(one, cl)
+		all, err := peer.Txns(one, cl)
 		if err == nil {
-			guests, _ := inspect.GuestTxns(one, cl) // A member that does not respond in time has the error in its report.
+			guests, _ := peer.GuestTxns(one, cl) // A member that does not respond in time has the error in its report.
 			all = append(all, guests...)
 		}
 		cancel()
@@ -89,7 +89,7 @@ func watchTxns(ctx context.Context, a *command.App, cl *client.Client, watch boo
 	}
 }
 
-func printTxns(a *command.App, all []inspect.ProcessStatus[report.TxnStatus]) error {
+func printTxns(a *command.App, all []peer.ProcessStatus[report.TxnStatus]) error {
 	if a.JSON {
 		for i := range all {
 			if err := a.Print(all[i], nil); err != nil {
@@ -137,7 +137,7 @@ func furtherTable(a *command.App, header string, rows [][]string) error {
 }
 
 // servedRows returns a table row for each class of requests that a process has served.
-func servedRows(p *inspect.ProcessStatus[report.TxnStatus]) (rows [][]string) {
+func servedRows(p *peer.ProcessStatus[report.TxnStatus]) (rows [][]string) {
 	for i := range p.Is.Served {
 		s := &p.Is.Served[i]
 		rows = append(rows, []string{
@@ -158,7 +158,7 @@ type flow struct {
 }
 
 // flows groups the pending transactions of a process into table rows, oldest first.
-func flows(p *inspect.ProcessStatus[report.TxnStatus], names map[foci.NodeID]string) [][]string {
+func flows(p *peer.ProcessStatus[report.TxnStatus], names map[foci.NodeID]string) [][]string {
 	type sum struct {
 		flow
 		count, attempts int
@@ -237,7 +237,7 @@ steps are recorded, under the ID that foci txns shows. Each process keeps its la
 }
 
 func printTrace(ctx context.Context, a *command.App, c *client.Client, id foci.TraceID) error {
-	steps, err := inspect.Trace(ctx, c, id)
+	steps, err := peer.Trace(ctx, c, id)
 	for i := range steps {
 		s := &steps[i]
 		if err := a.Print(s, func() error {

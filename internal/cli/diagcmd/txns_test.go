@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -18,7 +18,7 @@ func TestTxnsShowsForwardedRequests(t *testing.T) {
 		Pending:  []report.PendingTxn{{Peer: n2, Via: n1, Forwarded: true, State: "queued", Age: 2}, {Peer: n2, Via: n1, State: "queued", Age: 1}},
 	}
 	var out bytes.Buffer
-	err := printTxns(&command.App{Stdout: &out}, []inspect.ProcessStatus[report.TxnStatus]{
+	err := printTxns(&command.App{Stdout: &out}, []peer.ProcessStatus[report.TxnStatus]{
 		{Name: "gateway", Is: gateway}, {Name: "n1", ID: n1, Is: &report.TxnStatus{}}, {Name: "n2", ID: n2, Is: &report.TxnStatus{}},
 	})
 	got := strings.Join(strings.Fields(out.String()), " ")

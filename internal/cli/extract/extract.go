@@ -34,7 +34,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/cli/transfer"
-	"github.com/foci-store/foci/internal/s3/ssec"
+	"github.com/foci-store/foci/internal/s3proto/ssec"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 

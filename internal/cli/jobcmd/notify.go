@@ -11,10 +11,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/notification"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/s3/notification"
 )
 
 func notifyCommand(a *command.App) *cobra.Command {

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // metadataFlags holds the flags that set an object's S3-compatible metadata in put and cp.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // TestBothDoorsShowTheSameMetadata: S3 clients see what foci put gave an object, and foci stat what

@@ -15,9 +15,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/transfer"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // TestKeysAreEscaped checks that a key cannot send control characters to the terminal.

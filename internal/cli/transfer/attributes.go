@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/base/mediatype"
-	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 )
 
 // A file's attributes are stored as user metadata, with the names and formats that rclone uses.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 )
 
 func TestMtimeFormat(t *testing.T) {

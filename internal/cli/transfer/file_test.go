@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // fixedModes is a file system that refuses every change of permissions, as FAT does.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 )
 
 // Objects is the interface through which a copy accesses the store.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 )
 
 // Summary holds the totals of a finished copy.

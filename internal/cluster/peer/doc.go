@@ -11,6 +11,13 @@
 // oprunner, which asks the planner for the owning nodes and passes each attempt
 // to pathfinder, which sends it over a link.
 //
+// # Status reports
+//
+// The files inspect_*.go collect the status reports of a cluster's processes: their backends, links, transactions, routes,
+// events and traces. Each function, such as [Nodes], takes an [Owner] and sends its requests with that owner's credential.
+// A *guest* is a member of the mesh that is not in the layout, such as a gateway. The JSON form of the results is the output
+// of foci --json, so a release may add fields, but never removes or renames a field.
+//
 // # Goroutines
 //
 // This package starts one long-lived goroutine, which renews the certificate. Package membership documents its own

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/operate/declare"
-	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // attachment describes the body of a request that attaches a policy, for the OpenAPI document.

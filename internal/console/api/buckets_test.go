@@ -10,10 +10,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
@@ -57,7 +56,7 @@ func TestATemporaryRefusalInvitesARetry(t *testing.T) {
 func TestReadOnlyCallerGetsNoObjectNames(t *testing.T) {
 	stuck := job.Status{Job: job.Job{Name: "copy", Kind: job.Mirror}, Health: job.Stuck, Reason: "cannot copy docs/salaries.xls"}
 	for _, isReadOnly := range []bool{false, true} {
-		d := checkup.Diagnosis{Findings: doctor.Jobs([]job.Status{stuck})}
+		d := doctor.Diagnosis{Findings: doctor.Jobs([]job.Status{stuck})}
 		(&call{Caller: Caller{ReadOnly: isReadOnly}}).hideNames(&d)
 		if shown := fmt.Sprint(d.Findings); strings.Contains(shown, "salaries") == isReadOnly {
 			t.Errorf("read-only %v: %s", isReadOnly, shown)

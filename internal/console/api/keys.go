@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/delivery"
 )
 

@@ -7,8 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
-	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -20,7 +19,7 @@ import (
 const statusWait = 4 * time.Second
 
 func getStatus(ctx context.Context, c *call) (any, error) {
-	o, err := checkup.Observe(ctx, c.Client, checkup.Options{Wait: statusWait, Figures: true})
+	o, err := doctor.Observe(ctx, c.Client, doctor.Options{Wait: statusWait, Figures: true})
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +35,7 @@ func getStatus(ctx context.Context, c *call) (any, error) {
 const hiddenReason = "the reason can name objects, so only an administrator's token can read it"
 
 // hideNames removes the names of objects from the findings of a read-only caller, who has no right to list objects.
-func (c *call) hideNames(d *checkup.Diagnosis) {
+func (c *call) hideNames(d *doctor.Diagnosis) {
 	for _, all := range [][]doctor.Finding{d.Findings, d.Notes} {
 		for i := range all {
 			if c.ReadOnly && all[i].MayNameObjects {
@@ -48,20 +47,20 @@ func (c *call) hideNames(d *checkup.Diagnosis) {
 
 // diagnosis holds the results of the checks of foci doctor.
 type diagnosis struct {
-	Findings []doctor.Finding  `json:"findings"`
-	Notes    []doctor.Finding  `json:"notes"`
-	Skipped  []checkup.Skipped `json:"skipped"`
+	Findings []doctor.Finding `json:"findings"`
+	Notes    []doctor.Finding `json:"notes"`
+	Skipped  []doctor.Skipped `json:"skipped"`
 }
 
 func getFindings(ctx context.Context, c *call) (any, error) {
-	o, err := checkup.Observe(ctx, c.Client, checkup.Options{Probe: true})
+	o, err := doctor.Observe(ctx, c.Client, doctor.Options{Probe: true})
 	if err != nil {
 		return nil, err
 	}
 	d := o.Diagnose()
 	c.hideNames(&d)
 	return diagnosis{
-		append([]doctor.Finding{}, d.Findings...), append([]doctor.Finding{}, d.Notes...), append([]checkup.Skipped{}, d.Skipped...),
+		append([]doctor.Finding{}, d.Findings...), append([]doctor.Finding{}, d.Notes...), append([]doctor.Skipped{}, d.Skipped...),
 	}, nil
 }
 
@@ -108,7 +107,7 @@ func getUsage(ctx context.Context, c *call) (any, error) {
 }
 
 func getQuotaUsage(ctx context.Context, c *call) (any, error) {
-	found, err := manage.PrefixUsages(ctx, c.session(), c.name)
+	found, err := bucketlayout.PrefixUsages(ctx, c.session(), c.name)
 	switch {
 	case err != nil:
 		return nil, err

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foci-store/foci/internal/manage"
-	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/operate/declare"
+	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 )
 
@@ -128,11 +128,11 @@ func reportRoutes() []Route {
 		return Route{Method: http.MethodGet, Path: Prefix + path, id: id, summary: summary, paged: strings.HasPrefix(id, "list"), response: response, handle: handle}
 	}
 	return []Route{
-		get("status", "getStatus", "Read the cluster's health and capacity", typeOf[checkup.Summary], getStatus),
+		get("status", "getStatus", "Read the cluster's health and capacity", typeOf[doctor.Summary], getStatus),
 		get("findings", "getFindings", "Diagnose the cluster's problems", typeOf[diagnosis], getFindings),
 		get("usage", "listUsage", "List the usage of all buckets", typeOf[usage], listUsage),
 		get("buckets/{name}/usage", "getUsage", "Read the usage of one bucket", typeOf[usage], getUsage),
-		get("quotas/{name}/usage", "getQuotaUsage", "Read the use of a prefix's quota", typeOf[manage.PrefixUsage], getQuotaUsage),
+		get("quotas/{name}/usage", "getQuotaUsage", "Read the use of a prefix's quota", typeOf[bucketlayout.PrefixUsage], getQuotaUsage),
 		get("mirrors/{name}/status", "getMirrorStatus", "Read the state of a mirror", typeOf[mirrorStatus], getMirrorStatus),
 		get("backups/{name}/status", "getBackupStatus", "Read the state of a backup schedule", typeOf[backupplan.Report], getBackupStatus),
 		get("openapi.json", "getOpenapi", "Read this document", anyObject, func(context.Context, *call) (any, error) { return openAPI(), nil }),

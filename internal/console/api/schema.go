@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/declare"
+	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
 type schema = declare.Schema
@@ -74,7 +74,7 @@ func (k collection) updateSchema(d *document) schema {
 func typeOf[T any](d *document) schema { return d.describe(reflect.TypeFor[T](), false) }
 
 // schemaNames overrides the names of schemas.
-var schemaNames = map[reflect.Type]string{reflect.TypeFor[checkup.Summary](): "Status", reflect.TypeFor[failure](): "Error"}
+var schemaNames = map[reflect.Type]string{reflect.TypeFor[doctor.Summary](): "Status", reflect.TypeFor[failure](): "Error"}
 
 // describe returns the schema of a type. mayBeNull reports whether a nil value can appear in the JSON as null.
 func (d *document) describe(t reflect.Type, mayBeNull bool) schema {

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 )
 

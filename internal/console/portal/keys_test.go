@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/accesslog"
-	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // loginWithNewKey gives a user the named key "app", and logs in with that key.

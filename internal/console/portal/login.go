@@ -16,8 +16,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/console"
-	"github.com/foci-store/foci/internal/remote/openid"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/identity/openid"
 )
 
 const (

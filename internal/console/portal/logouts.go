@@ -11,10 +11,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/ttlcache"
+	"github.com/foci-store/foci/internal/buckets/restoring"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/restoring"
-	"github.com/foci-store/foci/internal/s3/ttlcache"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 	"github.com/foci-store/foci/internal/s3/access"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
 // BucketPermissions implements [console.Visit]. The person's own client cannot read a bucket's settings, so the result

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/sharelink"
 	"github.com/foci-store/foci/internal/console"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 )
 
 // Share implements [console.Visit]. It presigns the link with new temporary credentials for the person, and then discards

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/identity/openid"
 )
 
 // The tabs of a browser share their cookies, so a login in one tab overwrites the cookies of a login in another tab.

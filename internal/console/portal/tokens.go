@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/console/api"
-	"github.com/foci-store/foci/internal/remote/apitoken"
+	"github.com/foci-store/foci/internal/identity/apitoken"
 	"github.com/foci-store/foci/internal/s3/request"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 

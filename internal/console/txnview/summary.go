@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -19,7 +19,7 @@ const (
 )
 
 // Process is the report of a node, a node client or the console.
-type Process = inspect.ProcessStatus[report.TxnStatus]
+type Process = peer.ProcessStatus[report.TxnStatus]
 
 // Names maps node IDs to names.
 type Names map[foci.NodeID]string

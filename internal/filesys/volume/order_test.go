@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -59,7 +59,7 @@ func (f *orderFixture) do(kind mount.RequestKind, key, data string, order versio
 // wantPhases checks which methods the replicas have received for the last request. Each method is one round trip.
 func (f *orderFixture) wantPhases(want ...string) {
 	f.Helper()
-	steps, err := inspect.Trace(f.Context(), f.store.metadata.Client(), f.trace)
+	steps, err := peer.Trace(f.Context(), f.store.metadata.Client(), f.trace)
 	f.must(err)
 	got := slices.DeleteFunc([]string{"query", "prepare", "store"}, func(method string) bool {
 		return !slices.ContainsFunc(steps, func(s report.TraceStep) bool { return strings.HasPrefix(s.What, method+" for group") })

@@ -16,9 +16,9 @@ import (
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/backup/place"
 	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/buckets/restoring"
 	"github.com/foci-store/foci/internal/core/schedule"
 	"github.com/foci-store/foci/internal/remote/backupplan"
-	"github.com/foci-store/foci/internal/s3/restoring"
 )
 
 // maxText limits a text in the memo, in bytes.

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/hardware"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -18,12 +18,12 @@ func (t *target) unsafeReason(ctx context.Context, previous string) string {
 		return ""
 	}
 	volume := hardware.Of(cmp.Or(t.access.FS, vfs.OS()), t.at.Dir)
-	nodes, err := inspect.Nodes(ctx, t.access.Client)
+	nodes, err := peer.Nodes(ctx, t.access.Client)
 	if err != nil {
 		return previous
 	}
 	reason := unsafeStorage(&volume.HardwareReport, nodes)
-	if slices.ContainsFunc(nodes, func(n inspect.NodeStatus) bool { return n.Node == nil }) {
+	if slices.ContainsFunc(nodes, func(n peer.NodeStatus) bool { return n.Node == nil }) {
 		return cmp.Or(reason, previous)
 	}
 	return reason
@@ -31,7 +31,7 @@ func (t *target) unsafeReason(ctx context.Context, previous string) string {
 
 // unsafeStorage compares the storage of a repository with the disks of the nodes. It compares device IDs instead of
 // paths, because the caller may run in another container than the node. It returns "" if no node knows its disks.
-func unsafeStorage(repository *report.HardwareReport, nodes []inspect.NodeStatus) string {
+func unsafeStorage(repository *report.HardwareReport, nodes []peer.NodeStatus) string {
 	isKnown := false
 	for _, n := range nodes {
 		if n.Node == nil {

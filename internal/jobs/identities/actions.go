@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // The actions that have rules of their own.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // An identity that somebody has changed in Foci still gets the source's changes. The run compares the source with the

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // These scenarios of TestRun change identities in both stores.

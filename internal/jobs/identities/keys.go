@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // importKeys imports the service accounts as named keys, so that each key is limited by its owner's access, as in

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 const (

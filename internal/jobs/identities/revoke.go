@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // revokedState precedes the digest of an identity that [run.revoke] has disabled. The identity then differs from every

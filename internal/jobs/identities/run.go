@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // Options describe one run.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 func documentOf(statements ...string) (d document) {

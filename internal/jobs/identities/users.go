@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // owner is the user in Foci who gets the service accounts of one parent.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -18,7 +18,7 @@ func TestImportWithDefaultCompression(t *testing.T) {
 		content := strings.Repeat("a line of text\n", 10_000)
 		c, store := startWithSource(t, content, nil)
 		ctx, s := t.Context(), c.Session(client.SessionOptions{})
-		must(t, manage.SetDefaultCompression(ctx, c, client.CompressionOn, ""))
+		must(t, bucketlayout.SetDefaultCompression(ctx, c, client.CompressionOn, ""))
 		must(t, Run(ctx, store, s, &Options{Bucket: "books", Parallel: 1, Progress: new(Progress), Report: func(f Finding) { t.Log(f) }}))
 		r, err := s.Get(ctx, foci.Name{Bucket: "books", Key: "key"}, client.GetOptions{})
 		must(t, err)

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/iam"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // element is an XML element with its content as text. A struct with named fields would drop unknown elements, and a

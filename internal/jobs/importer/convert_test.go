@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 const sourceRules = `<LifecycleConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">

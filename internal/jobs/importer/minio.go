@@ -14,9 +14,9 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/jobs/identities"
 	"github.com/foci-store/foci/internal/remote/s3store"
-	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // This file imports the identities and quotas of MinIO, which only its administration API reveals.

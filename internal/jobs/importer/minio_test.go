@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // recordedAccount is a response of MinIO RELEASE.2024-02-06 to info-service-account, for the secret "rootpassword".

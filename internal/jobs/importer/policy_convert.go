@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/internal/jobs/identities"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // A converted policy allows nothing that the source refuses. An Allow that cannot be carried over exactly is left out, and

@@ -10,10 +10,10 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/remote/s3store"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // Reader reads single versions of a bucket with the checks of an import, for a caller that decides itself what to copy.
@@ -23,7 +23,7 @@ type Reader struct{ b *bucket }
 // NewReader returns a reader of o.Bucket, for copies that go into o.Into. It uses only the options that concern the content.
 // The flags say whether the source's bucket has versioning, and whether to read locks.
 func NewReader(ctx context.Context, store *s3store.Store, s *client.Session, o Options, versioned, locked bool) (*Reader, error) {
-	masterKeys, err := manage.EncryptionKeys(ctx, s.Client())
+	masterKeys, err := bucketlayout.EncryptionKeys(ctx, s.Client())
 	if err != nil {
 		return nil, err
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/remote/s3store"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // run is the state that all buckets of an import share.
@@ -51,7 +51,7 @@ func Run(ctx context.Context, store *s3store.Store, s *client.Session, o *Option
 	defer r.stop(nil)
 	r.probeMinIO = sync.OnceValues(func() (bool, error) { return store.IsMinIO(ctx) })
 	var err error
-	if r.masterKeys, err = manage.EncryptionKeys(ctx, s.Client()); err != nil {
+	if r.masterKeys, err = bucketlayout.EncryptionKeys(ctx, s.Client()); err != nil {
 		return err
 	}
 	if !o.DryRun {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // statement is a statement of a bucket policy.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/core/mirrorplan"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // refreshAll copies the tags and the locks from the destination back to the source. If a version has several copies, it

@@ -7,8 +7,8 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/core/mirrorplan"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // A destination that was rolled back, or that has lost some copies, looks exactly like a destination whose clients have

@@ -11,8 +11,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/core/mirrorplan"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // fociSite is the [secondSite] of another Foci cluster. Versions keep their IDs on the way back too.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 )
 
 // Changing the tags or the ACL of an unversioned object stores the object again, under a new version. A copy of an

@@ -11,9 +11,9 @@ import (
 	"github.com/minio/minio-go/v7/pkg/tags"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/core/mirrorplan"
 	"github.com/foci-store/foci/internal/remote/s3store"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // tagsOf returns an object's tags. It returns no tags and false if minio-go would drop them silently.

@@ -13,11 +13,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/core/mirrorplan"
 	"github.com/foci-store/foci/internal/jobs/importer"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/remote/table"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // S3 cannot add a stamp to an existing version. For the versions that a mirror inherits, the ledger therefore has one

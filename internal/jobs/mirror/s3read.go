@@ -14,10 +14,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/core/mirrorplan"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/s3store"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // stampName is the user metadata that holds a [mirrorplan.Stamp].

@@ -11,11 +11,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/core/mirrorplan"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/s3store"
 	"github.com/foci-store/foci/internal/remote/table"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // s3Rewrite links a rewritten object to the copy that has its content.

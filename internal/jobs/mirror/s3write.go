@@ -15,10 +15,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/core/mirrorplan"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/s3store"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // sync performs the plan, and then updates tags and locks.

@@ -16,8 +16,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/jobs/runner"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -235,7 +235,7 @@ func TestOutageLongerThanTombstones(t *testing.T) {
 			if _, err := r.src.Session.Put(ctx, foci.Name{Bucket: "litter", Key: "k"}, strings.NewReader(strings.Repeat("x", 70<<10)), 70<<10, client.PutOptions{}); err != nil {
 				return err
 			}
-			if _, err := manage.Compactions(ctx, site.client, true); err != nil {
+			if _, err := topology.Compactions(ctx, site.client, true); err != nil {
 				return err
 			}
 			page, err := r.src.Session.With(client.SessionOptions{Read: foci.All}).ListPage(ctx, r.from.name, client.ListOptions{Prefix: "deleted", Removed: true})

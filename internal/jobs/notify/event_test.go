@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/foci-store/foci/internal/buckets/notification"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/s3/notification"
 )
 
 // AWS's Powertools parsers need an IP address in every event, and a size and an ETag unless the event is a removal.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/notification"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/s3/notification"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // importedMeta is s3Meta with the modification time that the object had in another store.

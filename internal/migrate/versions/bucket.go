@@ -12,11 +12,11 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/buckets/oldversions"
+	"github.com/foci-store/foci/internal/buckets/restoring"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/oldversions"
-	"github.com/foci-store/foci/internal/s3/restoring"
 )
 
 const (

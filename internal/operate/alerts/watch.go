@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci/internal/core/alerting"
 	"github.com/foci-store/foci/internal/jobs/notify"
 	"github.com/foci-store/foci/internal/jobs/runner"
-	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -158,11 +157,11 @@ func (w *watch) sync(ctx context.Context) error {
 func (w *watch) check(ctx context.Context, j *job.Job) error {
 	w.checkedAt = time.Now()
 	w.unprobed++
-	probe := w.allUp && (w.unprobed >= probeChecks || w.machine.Unsettled(checkup.NetworkScope))
+	probe := w.allUp && (w.unprobed >= probeChecks || w.machine.Unsettled(doctor.NetworkScope))
 	if probe {
 		w.unprobed = 0
 	}
-	o, err := checkup.Observe(ctx, w.Client, checkup.Options{Wait: checkWait, Probe: probe})
+	o, err := doctor.Observe(ctx, w.Client, doctor.Options{Wait: checkWait, Probe: probe})
 	if err != nil {
 		return err
 	}
@@ -176,17 +175,17 @@ func (w *watch) check(ctx context.Context, j *job.Job) error {
 
 // checkOf converts an observation. It adds a finding for an outage, and omits the healing actions that precede the
 // since argument.
-func checkOf(o *checkup.Observation, since time.Time) alerting.Check {
+func checkOf(o *doctor.Observation, since time.Time) alerting.Check {
 	d := o.Diagnose()
 	s := o.Summarize(&d)
 	c := alerting.Check{
 		Header: alerting.Message{Time: o.Time.UnixNano(), Health: string(s.Health), Reason: s.Reason},
 		Fits:   func(m *alerting.Message) bool { return fits(s.Cluster, m) },
 		Blind: func(scope string) bool { // One outage can hide another, so a missing outage finding proves nothing.
-			return d.IsBlind(scope) || scope == outageScope && s.Health == checkup.Critical
+			return d.IsBlind(scope) || scope == outageScope && s.Health == doctor.HealthCritical
 		},
 	}
-	if s.Health == checkup.Critical {
+	if s.Health == doctor.HealthCritical {
 		outage := doctor.OutageFinding(s.Reason)
 		outage.Scope, outage.Thing = outageScope, "cluster "+s.Cluster
 		c.Findings = append(c.Findings, alertOf(&outage))

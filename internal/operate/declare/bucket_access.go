@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/iam"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // publicBlock has the fields of [iam.PublicAccessBlock].

@@ -8,17 +8,17 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/report"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/throttle"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // set adds a step that changes settings in the layout.
@@ -83,7 +83,7 @@ func (b *bucketChange) planCreation(ctx context.Context, groups []foci.Group) er
 		c.Retention = &client.Retention{Versions: h.Versions, Age: time.Duration(h.Age)}
 	}
 	// A bucket without a placement of its own is created as in S3, and needs no entry in the layout.
-	replicated := manage.DefaultErasureOf(cl) == nil && cl.Bucket(b.name).Erasure == nil
+	replicated := bucketlayout.DefaultErasureOf(cl) == nil && cl.Bucket(b.name).Erasure == nil
 	plain := groups == nil && c.Replicas == 0 && c.Retention == nil && c.ErasureMinSize == 0 && (c.Erasure == "" || c.Erasure == off && replicated)
 	b.add(preparing, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, b.p.options.Timeout)
@@ -133,8 +133,8 @@ func (b *bucketChange) planHistory(ctx context.Context) error {
 	if equal(b.old.History, b.next.History) {
 		return nil
 	}
-	h := manage.HistoryChange{Versions: &b.next.History.Versions, Age: new(time.Duration(b.next.History.Age)), DryRun: true, Why: b.p.why}
-	plan, err := manage.SetBucketHistory(ctx, b.p.cl, b.name, h)
+	h := bucketlayout.HistoryChange{Versions: &b.next.History.Versions, Age: new(time.Duration(b.next.History.Age)), DryRun: true, Why: b.p.why}
+	plan, err := bucketlayout.SetBucketHistory(ctx, b.p.cl, b.name, h)
 	if err != nil {
 		return b.fail("history", err)
 	}
@@ -145,7 +145,7 @@ func (b *bucketChange) planHistory(ctx context.Context) error {
 	}
 	h.DryRun, h.AcceptDeletion = false, plan.Deletes
 	b.add(when, func(ctx context.Context) error {
-		_, err := manage.SetBucketHistory(ctx, b.p.cl, b.name, h)
+		_, err := bucketlayout.SetBucketHistory(ctx, b.p.cl, b.name, h)
 		return err
 	})
 	return nil
@@ -158,20 +158,20 @@ func (b *bucketChange) planMove(ctx context.Context, groups []foci.Group) (bool,
 	if !converts && !recounts && slices.Equal(b.old.Groups, b.next.Groups) {
 		return false, nil
 	}
-	send := func(ctx context.Context, o manage.GroupOptions) (*report.GroupPlan, error) {
+	send := func(ctx context.Context, o bucketlayout.GroupOptions) (*report.GroupPlan, error) {
 		o.Why = b.p.why
 		if recounts {
-			return manage.SetReplicas(ctx, b.p.cl, b.name, cmp.Or(b.next.Replicas, manage.DefaultReplicas), o)
+			return bucketlayout.SetReplicas(ctx, b.p.cl, b.name, cmp.Or(b.next.Replicas, bucketlayout.DefaultReplicas), o)
 		}
 		if !converts {
-			return manage.ChangeGroups(ctx, b.p.cl, b.name, groups, o)
+			return bucketlayout.ChangeGroups(ctx, b.p.cl, b.name, groups, o)
 		}
 		if b.has("erasure_min_size") {
 			o.ErasureMinSize = int64(b.next.ErasureMinSize)
 		}
-		return manage.SetErasure(ctx, b.p.cl, b.name, b.next.Erasure, groups, o)
+		return bucketlayout.SetErasure(ctx, b.p.cl, b.name, b.next.Erasure, groups, o)
 	}
-	plan, err := send(ctx, manage.GroupOptions{DryRun: true})
+	plan, err := send(ctx, bucketlayout.GroupOptions{DryRun: true})
 	switch {
 	case err != nil:
 		return false, b.fail("", err)
@@ -185,7 +185,7 @@ func (b *bucketChange) planMove(ctx context.Context, groups []foci.Group) (bool,
 	b.warn("the data moves in the background; follow the move with foci layout groups --wait")
 	b.add(moving, b.p.awaitMove)
 	b.add(moving, func(ctx context.Context) (err error) {
-		b.p.move, err = send(ctx, manage.GroupOptions{AcceptLowerRedundancy: plan.LowersRedundancy})
+		b.p.move, err = send(ctx, bucketlayout.GroupOptions{AcceptLowerRedundancy: plan.LowersRedundancy})
 		return err
 	})
 	return true, nil
@@ -197,7 +197,7 @@ func (p *Plan) awaitMove(ctx context.Context) error {
 		return nil
 	}
 	p.options.Notify("waiting until the data of bucket " + p.move.Bucket + " has moved")
-	return manage.WaitForGroups(ctx, p.cl, p.move, nil)
+	return bucketlayout.WaitForGroups(ctx, p.cl, p.move, nil)
 }
 
 func (b *bucketChange) planVersioning(ctx context.Context) error {

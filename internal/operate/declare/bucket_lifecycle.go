@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 type lifecycleRule struct {

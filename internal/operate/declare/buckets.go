@@ -13,16 +13,16 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/throttle"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // bucket is a bucket of objects, or an export.
@@ -108,7 +108,7 @@ func (k buckets) read(ctx context.Context, c *cluster, s selection) (map[string]
 			break
 		}
 	}
-	if d := manage.DefaultErasureOf(c.cl); d != nil {
+	if d := bucketlayout.DefaultErasureOf(c.cl); d != nil {
 		c.note("the declaration lacks the cluster's default erasure code %s", d.Code)
 	}
 	if d := c.cl.DefaultCompression(); d != client.CompressionOff {

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // barrier names a policy that denies everything and exists only during a run. A policy or a user group can have both an

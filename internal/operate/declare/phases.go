@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // An access decision combines several records, which cannot all change atomically. A plan therefore first changes each

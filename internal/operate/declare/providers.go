@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/identity/openid"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/remote/table"
-	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // provider is an OpenID provider.

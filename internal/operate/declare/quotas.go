@@ -3,9 +3,9 @@ package declare
 import (
 	"context"
 
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/objectlock"
-	"github.com/foci-store/foci/internal/manage"
 )
 
 // prefixQuota limits all buckets whose names begin with the resource's name.
@@ -22,7 +22,7 @@ type quotas struct{}
 
 func (quotas) read(_ context.Context, c *cluster, _ selection) (map[string]prefixQuota, error) {
 	all := map[string]prefixQuota{}
-	for _, q := range manage.PrefixQuotas(c.cl) {
+	for _, q := range bucketlayout.PrefixQuotas(c.cl) {
 		all[q.Prefix] = prefixQuota{size(q.Bytes), q.Objects, q.Buckets, objectlock.Maximum(q.MaxRetentionDays)}
 	}
 	return all, nil
@@ -41,7 +41,7 @@ func (quotas) plan(_ context.Context, p *Plan, e *entry, old, next prefixQuota) 
 	if err := layout.CheckPrefix(e.name); err != nil {
 		return e.fail("", err)
 	}
-	o := manage.PrefixQuotaOptions{
+	o := bucketlayout.PrefixQuotaOptions{
 		Bytes: ifChanged(int64(old.Bytes), int64(next.Bytes)), Objects: ifChanged(old.Objects, next.Objects), Buckets: ifChanged(old.Buckets, next.Buckets),
 		MaxRetentionDays: ifChanged(int64(old.MaxRetention), int64(next.MaxRetention)),
 		IfAbsent:         e.isNew() && p.partial,
@@ -56,7 +56,7 @@ func (quotas) plan(_ context.Context, p *Plan, e *entry, old, next prefixQuota) 
 			}
 		}
 	}
-	p.add(preparing, e, func(ctx context.Context) error { return manage.SetPrefixQuota(ctx, p.batching(), e.name, o) })
+	p.add(preparing, e, func(ctx context.Context) error { return bucketlayout.SetPrefixQuota(ctx, p.batching(), e.name, o) })
 	return nil
 }
 
@@ -70,5 +70,5 @@ func ifChanged(old, next int64) *int64 {
 }
 
 func (quotas) remove(p *Plan, name string) (phase, action) {
-	return concluding, func(ctx context.Context) error { return manage.RemovePrefixQuota(ctx, p.batching(), name, p.why) }
+	return concluding, func(ctx context.Context) error { return bucketlayout.RemovePrefixQuota(ctx, p.batching(), name, p.why) }
 }

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // userGroup gives policies to the users that name it.

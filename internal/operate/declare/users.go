@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/throttle"
 	"github.com/foci-store/foci/internal/transport/auth"
 )

@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // document is a text that people write on several lines, such as a policy or a certificate.

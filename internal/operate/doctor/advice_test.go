@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -30,9 +30,9 @@ func TestDiskProblemsHaveOneStepWithACommand(t *testing.T) {
 		"foci gc --wait": {LogBytes: 320 << 20, Free: 80 << 20, Growth: report.GrowthReport{Free: 16 << 20, Total: 336 << 20}},
 	} {
 		b.Dir = "/a"
-		node := inspect.NodeStatus{Name: "n2", Node: &report.NodeReport{Backends: []report.BackendReport{b}}}
+		node := peer.NodeStatus{Name: "n2", Node: &report.NodeReport{Backends: []report.BackendReport{b}}}
 		node.Node.Directory.Path = "/keys"
-		found := Health([]inspect.NodeStatus{node}, new(manage.LayoutStatus), time.Now())
+		found := Reported([]peer.NodeStatus{node}, new(topology.LayoutStatus), time.Now())
 		if len(found) != 1 || !slices.Contains(slices.Concat(found[0].Steps[0].Commands, found[0].Steps[0].See), command) || strings.HasPrefix(found[0].Remedy, "if ") {
 			t.Errorf("found %+v, want one step with %q", found, command)
 		}

@@ -1,14 +1,14 @@
 package doctor
 
 import (
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 )
 
 // correctKeyFile is the remedy for a key file that a running node cannot load again.
 var correctKeyFile = do("correct the file before the node restarts; until then the node keeps the keys that it has loaded")
 
-func (e *examination) authFiles(n *inspect.NodeStatus) {
+func (e *examination) authFiles(n *peer.NodeStatus) {
 	if why := n.Node.AuthFileError; why != "" {
 		e.add(KeyFileInvalid, nodeNamed(n.Name), "the node will not start again, because it cannot load a key or certificate file: "+why, correctKeyFile)
 	}

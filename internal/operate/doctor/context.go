@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -15,9 +15,9 @@ import (
 type Context struct {
 	Layout *layout.Snapshot
 	// Disks has one report for each disk.
-	Disks []inspect.NodeStatus
+	Disks []peer.NodeStatus
 	// Healing is nil if the state of healing is unknown.
-	Healing *manage.HealingStatus
+	Healing *topology.HealingStatus
 	// Usage has the usage of each bucket. It may be nil unless a bucket is versioned.
 	Usage map[string]client.Usage
 	// IsDataMissing reports that the working disks may lack some data. A disk that has failed, or that healing has

@@ -1,8 +1,8 @@
 package doctor
 
-import "github.com/foci-store/foci/internal/cluster/inspect"
+import "github.com/foci-store/foci/internal/cluster/peer"
 
-func (e *examination) denyList(n *inspect.NodeStatus) {
+func (e *examination) denyList(n *peer.NodeStatus) {
 	if n.Node.DenyError == "" {
 		return
 	}

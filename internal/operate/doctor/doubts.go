@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
-func (e *examination) doubts(n *inspect.NodeStatus) {
+func (e *examination) doubts(n *peer.NodeStatus) {
 	for i := range n.Node.Backends {
 		b := &n.Node.Backends[i]
 		if b.Unconfirmed == 0 {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -115,7 +115,7 @@ func expiryFinding(node string, x report.Expiry, now time.Time) Finding {
 }
 
 // RunningOut returns the findings for a node's certificates and directories. The node need not be in the layout.
-func RunningOut(n *inspect.NodeStatus, now time.Time) []Finding {
+func RunningOut(n *peer.NodeStatus, now time.Time) []Finding {
 	own := report.Expiry{What: nodeCertificate, Ends: n.Node.Certificate, Lifetime: n.Node.CertificateLifetime}
 	e := examination{found: Expiring(n.Name, append([]report.Expiry{own}, n.Node.Expiries...), now)}
 	e.nodeDirectory(n)

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -30,11 +30,11 @@ func TestExpiring(t *testing.T) {
 }
 
 func TestForecastOfASharedDisk(t *testing.T) {
-	node := func(g report.GrowthReport) inspect.NodeStatus {
-		return inspect.NodeStatus{Node: &report.NodeReport{Backends: []report.BackendReport{{Growth: g}}}}
+	node := func(g report.GrowthReport) peer.NodeStatus {
+		return peer.NodeStatus{Node: &report.NodeReport{Backends: []report.BackendReport{{Growth: g}}}}
 	}
 	shared := node(report.GrowthReport{Known: true, Device: 1, PerDay: 10, Free: 100, Reclaimable: 50})
-	got := Forecasts([]inspect.NodeStatus{{}, node(report.GrowthReport{}), node(report.GrowthReport{Known: true, Device: 2, PerDay: 1, Free: 1 << 50}), shared, shared})
+	got := Forecasts([]peer.NodeStatus{{}, node(report.GrowthReport{}), node(report.GrowthReport{Known: true, Device: 2, PerDay: 1, Free: 1 << 50}), shared, shared})
 	if len(got) != 3 || got[0].FullIn != 10*day || got[2].FullIn != maxForecast {
 		t.Errorf("the forecasts are %+v", got)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -29,7 +29,7 @@ const (
 	maxForecast = 10 * 365 * day
 )
 
-func (e *examination) nodeDirectory(n *inspect.NodeStatus) {
+func (e *examination) nodeDirectory(n *peer.NodeStatus) {
 	const harm = "the node cannot save layout changes, which healing and new buckets need"
 	d := &n.Node.Directory
 	subject := Subject{Type: OfDirectory, Name: d.Path, Node: n.Name}
@@ -47,7 +47,7 @@ func (e *examination) nodeDirectory(n *inspect.NodeStatus) {
 
 // indexDirectories reports each nearly full index_dir once. If an index cannot be written, the node moves it off its
 // device, and indexPlace reports that.
-func (e *examination) indexDirectories(n *inspect.NodeStatus) {
+func (e *examination) indexDirectories(n *peer.NodeStatus) {
 	reported := map[string]bool{}
 	for i := range n.Node.Backends {
 		b := &n.Node.Backends[i]
@@ -84,7 +84,7 @@ func (f *Forecast) When() string {
 }
 
 // Forecasts returns the forecasts of the backends whose growth is known, earliest first.
-func Forecasts(nodes []inspect.NodeStatus) (all []Forecast) {
+func Forecasts(nodes []peer.NodeStatus) (all []Forecast) {
 	var reports []*report.BackendReport
 	perDay, reclaimable := map[topology.Volume]int64{}, map[topology.Volume]uint64{}
 	for i := range nodes {
@@ -114,7 +114,7 @@ func Forecasts(nodes []inspect.NodeStatus) (all []Forecast) {
 }
 
 // growth reports the first disk of each group that will soon be full.
-func (e *examination) growth(nodes []inspect.NodeStatus) {
+func (e *examination) growth(nodes []peer.NodeStatus) {
 	reported := map[foci.Group]bool{}
 	for _, f := range Forecasts(nodes) {
 		if f.FullIn > growthNotice || reported[f.Group] {
@@ -132,7 +132,7 @@ func (e *examination) growth(nodes []inspect.NodeStatus) {
 }
 
 // growthRemedy returns the step that gives a growing disk's data more room. The nodes report one backend for each disk.
-func growthRemedy(nodes []inspect.NodeStatus, f *Forecast, owner string) remedy.Step {
+func growthRemedy(nodes []peer.NodeStatus, f *Forecast, owner string) remedy.Step {
 	disks, replace := 0, remedy.Step{}
 	for i := range nodes {
 		n := &nodes[i]

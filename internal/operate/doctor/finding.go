@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -35,13 +35,13 @@ type Finding struct {
 	Risks []Risk `json:"-"`
 	// MayNameObjects reports that Why quotes an error that can contain the key of an object.
 	MayNameObjects bool `json:"-"`
-	// Scope names the facts that the finding comes from. Package checkup sets it.
+	// Scope names the facts that the finding comes from. [Observation.Diagnose] sets it.
 	Scope string `json:"-"`
 
 	// variant separates the findings that have the same code and subject.
 	variant string
 	// wait is the reason why healing is waiting, if the finding reports such a reason. Otherwise it is zero.
-	wait manage.HealingWait
+	wait topology.HealingWait
 	// isShared reports that the finding stands for several disks, of which the subject is only the first.
 	isShared bool
 	// awaitsMoves reports that automatic placement is expected to end the finding.
@@ -83,12 +83,12 @@ var cluster = Subject{Type: OfCluster}
 func named(noun, name string) Subject { return Subject{Type: noun, Name: name} }
 func nodeNamed(name string) Subject   { return Subject{Type: OfNode, Node: name} }
 
-func diskOf(n *inspect.NodeStatus, b *report.BackendReport) Subject {
+func diskOf(n *peer.NodeStatus, b *report.BackendReport) Subject {
 	return Subject{Type: OfDisk, Name: b.Dir, Node: n.Name, Disk: b.ID}
 }
 
 // diskWithID returns the subject for a disk. The subject has no path unless the disk's node has reported the disk.
-func diskWithID(nodes []inspect.NodeStatus, node string, id foci.BackendID) Subject {
+func diskWithID(nodes []peer.NodeStatus, node string, id foci.BackendID) Subject {
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Name != node || n.Node == nil {

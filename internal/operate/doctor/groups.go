@@ -6,9 +6,8 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -21,7 +20,7 @@ const safeGroups = 3
 // erasure code. The third is a replicated bucket that depends on one node, although the cluster has enough nodes to
 // avoid that. The remedies do not rely on nodes that are reported as down. The result includes the findings of
 // [Places]. [Planned] examines the automatically placed buckets instead.
-func Groups(l *layout.Snapshot, nodes []inspect.NodeStatus) (found []Finding) {
+func Groups(l *layout.Snapshot, nodes []peer.NodeStatus) (found []Finding) {
 	p := newPlacement(l, nodes)
 	for _, g := range p.unused {
 		found = append(found, p.unusedGroup(g))
@@ -34,7 +33,7 @@ func Groups(l *layout.Snapshot, nodes []inspect.NodeStatus) (found []Finding) {
 }
 
 // Unused returns the finding for group g, and reports whether the group is unused.
-func Unused(l *layout.Snapshot, nodes []inspect.NodeStatus, g foci.Group) (Finding, bool) {
+func Unused(l *layout.Snapshot, nodes []peer.NodeStatus, g foci.Group) (Finding, bool) {
 	if p := newPlacement(l, nodes); slices.Contains(p.unused, g) {
 		return p.unusedGroup(g), true
 	}
@@ -50,7 +49,7 @@ type placement struct {
 	hasData map[foci.Group]bool
 }
 
-func newPlacement(l *layout.Snapshot, nodes []inspect.NodeStatus) *placement {
+func newPlacement(l *layout.Snapshot, nodes []peer.NodeStatus) *placement {
 	p := &placement{Snapshot: l, nodesOf: map[foci.Group][]foci.NodeID{}, working: map[foci.NodeID]bool{}, unused: topology.SpareGroups(l.Layout)}
 	p.unused, p.hasData = slices.DeleteFunc(p.unused, l.IsPlannedGroup), groupsWithData(nodes)
 	for _, b := range l.Backends {
@@ -218,7 +217,7 @@ func (p *placement) fragile(names []string, t layout.Tolerance) Finding {
 }
 
 // stuckChange reports the first backend that blocks the running change of groups.
-func (e *examination) stuckChange(nodes []inspect.NodeStatus, l *manage.LayoutStatus) {
+func (e *examination) stuckChange(nodes []peer.NodeStatus, l *topology.LayoutStatus) {
 	c := l.GroupChange
 	if c == nil {
 		return

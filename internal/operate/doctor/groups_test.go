@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // clusterOf returns a cluster with a node for each word. The digits of a word are the node's groups, and the
 // prefix "-" marks a node that is down.
-func clusterOf(t *testing.T, nodes, defaults string) (s *layout.Snapshot, down []inspect.NodeStatus) {
+func clusterOf(t *testing.T, nodes, defaults string) (s *layout.Snapshot, down []peer.NodeStatus) {
 	check := func(err error) {
 		if err != nil {
 			t.Fatal(err)
@@ -34,7 +34,7 @@ func clusterOf(t *testing.T, nodes, defaults string) (s *layout.Snapshot, down [
 	check(err)
 	for _, n := range l.Nodes {
 		if strings.Contains(n.Name, "-") {
-			down = append(down, inspect.NodeStatus{ID: n.ID})
+			down = append(down, peer.NodeStatus{ID: n.ID})
 		}
 	}
 	return s, down

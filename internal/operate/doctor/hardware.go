@@ -8,8 +8,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -17,7 +17,7 @@ import (
 
 // Hardware finds the disks that fail together although the planner treats them as independent. It adds notes on the
 // disks about which Foci can promise nothing.
-func Hardware(l *layout.Snapshot, nodes []inspect.NodeStatus) []Finding {
+func Hardware(l *layout.Snapshot, nodes []peer.NodeStatus) []Finding {
 	var anonymous, overlays, inMemory, pools, unchecked []string
 	names, fileSystems := map[foci.BackendID]string{}, map[foci.BackendID]uint64{}
 	for _, n := range topology.ByDisk(l.IsAutomatic(), nodes) {

@@ -7,10 +7,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/healing"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -19,7 +18,7 @@ import (
 const seeHealing remedy.Lookup = "foci healing"
 
 // stepsOf returns the remedy of a wait.
-func stepsOf(w *manage.HealingWait) (steps remedy.Steps) {
+func stepsOf(w *topology.HealingWait) (steps remedy.Steps) {
 	for _, s := range w.Steps {
 		steps = append(steps, remedy.Step(s))
 	}
@@ -31,8 +30,8 @@ func stepsOf(w *manage.HealingWait) (steps remedy.Steps) {
 
 // Healing returns a finding for each wait that needs an operator. A wait is a problem on which healing does not act at
 // the moment. Waits with the same cluster-wide cause share a finding. The waits do not matter while the keepers have no
-// leader, which [Health] reports.
-func Healing(s *manage.HealingStatus, nodes []inspect.NodeStatus) (found []Finding) {
+// leader, which [Reported] reports.
+func Healing(s *topology.HealingStatus, nodes []peer.NodeStatus) (found []Finding) {
 	if s.Decider == "" {
 		return nil
 	}
@@ -65,10 +64,10 @@ func Healing(s *manage.HealingStatus, nodes []inspect.NodeStatus) (found []Findi
 
 // vacantBackends finds the vacant backends of a running node whose disks are missing. Healing cannot put those backends
 // back into service.
-func vacantBackends(s *manage.HealingStatus, n *inspect.NodeStatus) (found []Finding) {
+func vacantBackends(s *topology.HealingStatus, n *peer.NodeStatus) (found []Finding) {
 	for i := range n.Vacant {
 		b := &n.Vacant[i]
-		lacksDisk := func(w manage.HealingWait) bool {
+		lacksDisk := func(w topology.HealingWait) bool {
 			return w.Backend == b.ID && healing.Reason(w.Reason) == healing.NoDisk
 		}
 		if n.Node == nil || !slices.ContainsFunc(s.Waits, lacksDisk) {
@@ -159,8 +158,8 @@ func (c *Context) addHealing(f *Finding) {
 }
 
 // isStalled reports whether an automatic cluster moves no data because it lacks hardware.
-func isStalled(s *manage.HealingStatus, l *layout.Snapshot) bool {
-	return l.IsAutomatic() && len(l.Moves) == 0 && slices.ContainsFunc(s.Waits, func(w manage.HealingWait) bool {
+func isStalled(s *topology.HealingStatus, l *layout.Snapshot) bool {
+	return l.IsAutomatic() && len(l.Moves) == 0 && slices.ContainsFunc(s.Waits, func(w topology.HealingWait) bool {
 		reason := healing.Reason(w.Reason)
 		return reason == healing.NoTarget || reason == healing.NoRoom || reason == healing.LessTolerance
 	})
@@ -203,7 +202,7 @@ func (c *Context) addDiskHealing(f *Finding) {
 // addNodeHealing completes the remedy for a node that is down or stuck. The verb argument says what brings the node
 // back.
 func (c *Context) addNodeHealing(f *Finding, verb string) {
-	i := slices.IndexFunc(c.Disks, func(n inspect.NodeStatus) bool { return n.Name == f.Subject.Node })
+	i := slices.IndexFunc(c.Disks, func(n peer.NodeStatus) bool { return n.Name == f.Subject.Node })
 	if i < 0 {
 		return
 	}
@@ -218,7 +217,7 @@ func (c *Context) addNodeHealing(f *Finding, verb string) {
 
 // outlook returns the step that says when healing rebuilds the affected backends, or nil if no rebuild is expected. The
 // backend's ID is zero if the whole node is affected.
-func outlook(s *manage.HealingStatus, l *layout.Snapshot, node string, backend foci.BackendID, isAffected func(*layout.Backend) bool) remedy.Steps {
+func outlook(s *topology.HealingStatus, l *layout.Snapshot, node string, backend foci.BackendID, isAffected func(*layout.Backend) bool) remedy.Steps {
 	var groups []foci.Group
 	for i := range l.Backends {
 		b := &l.Backends[i]

@@ -7,8 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -24,9 +23,9 @@ const (
 // usualFileLimit is the open file limit that the manual recommends.
 const usualFileLimit = 65536
 
-// Health returns the problems that the nodes report about themselves. [Examine] finds the nodes
+// Reported returns the problems that the nodes report about themselves. [Examine] finds the nodes
 // that do not respond.
-func Health(nodes []inspect.NodeStatus, l *manage.LayoutStatus, now time.Time) []Finding {
+func Reported(nodes []peer.NodeStatus, l *topology.LayoutStatus, now time.Time) []Finding {
 	e := examination{}
 	e.keepers(l)
 	nodes = topology.ByDisk(l.Automatic, nodes)
@@ -62,7 +61,7 @@ func Health(nodes []inspect.NodeStatus, l *manage.LayoutStatus, now time.Time) [
 	return e.found
 }
 
-func (e *examination) clock(n *inspect.NodeStatus) {
+func (e *examination) clock(n *peer.NodeStatus) {
 	off := n.Node.ClockOff
 	if off.Abs() < maxClockSkew {
 		return
@@ -79,7 +78,7 @@ func (e *examination) clock(n *inspect.NodeStatus) {
 }
 
 // keepers reports a lost keeper majority, which blocks layout changes.
-func (e *examination) keepers(l *manage.LayoutStatus) {
+func (e *examination) keepers(l *topology.LayoutStatus) {
 	var down []string
 	for i := range l.Keepers {
 		if k := &l.Keepers[i]; !k.Up {
@@ -102,7 +101,7 @@ func (e *examination) keepers(l *manage.LayoutStatus) {
 const recoverLayout remedy.Command = "foci layout recover"
 
 // epoch reports a node that uses an old layout, or is out of quorum although its clock is correct.
-func (e *examination) epoch(n *inspect.NodeStatus, l *manage.LayoutStatus) {
+func (e *examination) epoch(n *peer.NodeStatus, l *topology.LayoutStatus) {
 	switch {
 	case n.Node.DiskEpoch != 0:
 		e.lostLayout(n, l.Automatic)
@@ -116,7 +115,7 @@ func (e *examination) epoch(n *inspect.NodeStatus, l *manage.LayoutStatus) {
 	}
 }
 
-func (e *examination) disks(n *inspect.NodeStatus) {
+func (e *examination) disks(n *peer.NodeStatus) {
 	for i := range n.Node.Backends {
 		b := &n.Node.Backends[i]
 		subject := diskOf(n, b)
@@ -150,7 +149,7 @@ func (e *examination) disks(n *inspect.NodeStatus) {
 	}
 }
 
-func (e *examination) files(n *inspect.NodeStatus) {
+func (e *examination) files(n *peer.NodeStatus) {
 	open, limit := n.Node.OpenFiles, n.Node.MaxFiles
 	if limit == 0 || limit >= minFileLimit && float64(open) < maxFileUsage*float64(limit) {
 		return
@@ -167,7 +166,7 @@ func (e *examination) files(n *inspect.NodeStatus) {
 }
 
 // versions finds an upgrade that was not finished.
-func (e *examination) versions(nodes []inspect.NodeStatus) {
+func (e *examination) versions(nodes []peer.NodeStatus) {
 	with := map[string][]string{}
 	var builds []string
 	for i := range nodes {

@@ -1,12 +1,12 @@
 package doctor
 
-import "github.com/foci-store/foci/internal/cluster/inspect"
+import "github.com/foci-store/foci/internal/cluster/peer"
 
 // hungRemedy is the part of the remedy that applies to every hung disk.
 var hungRemedy = do("check dmesg, the device and its connection, and whether the file system is frozen (fsfreeze -u)")
 
 // hungDisks finds the disks of a node that do not respond.
-func (e *examination) hungDisks(n *inspect.NodeStatus) {
+func (e *examination) hungDisks(n *peer.NodeStatus) {
 	for i := range n.Node.Backends {
 		if b := &n.Node.Backends[i]; b.Hung {
 			e.add(DiskHung, diskOf(n, b), "the disk is out of service: "+problemOf(b, b.NotReady),

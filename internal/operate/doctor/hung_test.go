@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -15,7 +15,7 @@ func TestHungDisks(t *testing.T) {
 		"out of service: no response":             {Backends: []report.BackendReport{{Dir: "/data", Hung: true, NotReady: "no response"}}},
 		"cannot save layout changes: no response": {DirHung: "no response"},
 	} {
-		found := Health([]inspect.NodeStatus{{Name: "n2", Node: &report}}, new(manage.LayoutStatus), time.Now())
+		found := Reported([]peer.NodeStatus{{Name: "n2", Node: &report}}, new(topology.LayoutStatus), time.Now())
 		if len(found) != 1 || found[0].Kind != Disk || !strings.Contains(found[0].Why, want) || !strings.Contains(found[0].Remedy, "dmesg") {
 			t.Errorf("found %+v, want one finding that says %q", found, want)
 		}

@@ -9,8 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -22,7 +21,7 @@ const (
 	maxMirrorLag = 6 * time.Hour
 )
 
-func (e *examination) restart(n *inspect.NodeStatus) {
+func (e *examination) restart(n *peer.NodeStatus) {
 	if why := n.Node.RestartError; why != "" {
 		e.add(RestartWouldFail, nodeNamed(n.Name), "the node will not start again: "+why,
 			do("correct the file before the node restarts"), do("for the exact error, see %v", see("foci events")))
@@ -37,12 +36,12 @@ const (
 )
 
 // keeperVote reports a keeper that responds but does not vote, as after an error of its directory.
-func (e *examination) keeperVote(n *inspect.NodeStatus, l *manage.LayoutStatus, now time.Time) {
+func (e *examination) keeperVote(n *peer.NodeStatus, l *topology.LayoutStatus, now time.Time) {
 	justChanged := len(l.History) > 0 && now.Sub(l.History[len(l.History)-1].Time).Abs() < joinAfterChange
 	if justChanged || n.Node.Uptime < joinAfterStart {
 		return
 	}
-	i := slices.IndexFunc(l.Keepers, func(k manage.KeeperStatus) bool { return k.ID == n.ID && k.Up && !k.Joined })
+	i := slices.IndexFunc(l.Keepers, func(k topology.KeeperStatus) bool { return k.ID == n.ID && k.Up && !k.Joined })
 	if i < 0 {
 		return
 	}
@@ -70,7 +69,7 @@ func (e *examination) keeperVote(n *inspect.NodeStatus, l *manage.LayoutStatus, 
 
 // outOfSync reports only the worst pair of backends, because one bad disk forms a pair with most other disks. It
 // ignores a pair if foci status already shows the cause of the pair's delay, such as a node that is down.
-func (e *examination) outOfSync(nodes []inspect.NodeStatus, l *manage.LayoutStatus, now time.Time) {
+func (e *examination) outOfSync(nodes []peer.NodeStatus, l *topology.LayoutStatus, now time.Time) {
 	type disk struct {
 		name   string
 		group  foci.Group

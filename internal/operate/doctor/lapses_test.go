@@ -6,35 +6,35 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
 func TestOutOfSyncIgnoresExplainedDelays(t *testing.T) {
 	now, a, b, neighbor := time.Unix(1e9, 0), foci.BackendID{1}, foci.BackendID{2}, foci.BackendID{3}
-	for name, change := range map[string]func(own, other *inspect.NodeStatus){
-		"":              func(_, _ *inspect.NodeStatus) {},
-		"no comparison": func(own, _ *inspect.NodeStatus) { own.Node.OldestSync = report.OldestSync{} },
-		"daily rounds":  func(own, _ *inspect.NodeStatus) { own.Node.OldestSync.Every = 24 * time.Hour },
-		"node is down":  func(_, other *inspect.NodeStatus) { other.Node = nil },
-		"node is back":  func(_, other *inspect.NodeStatus) { other.Node.Uptime = time.Minute },
-		"disk is hung":  func(_, other *inspect.NodeStatus) { other.Node.Backends[0].NotReady = "hung" },
-		"hints wait":    func(_, other *inspect.NodeStatus) { other.Node.Backends[1].NotReady = "failed" },
+	for name, change := range map[string]func(own, other *peer.NodeStatus){
+		"":              func(_, _ *peer.NodeStatus) {},
+		"no comparison": func(own, _ *peer.NodeStatus) { own.Node.OldestSync = report.OldestSync{} },
+		"daily rounds":  func(own, _ *peer.NodeStatus) { own.Node.OldestSync.Every = 24 * time.Hour },
+		"node is down":  func(_, other *peer.NodeStatus) { other.Node = nil },
+		"node is back":  func(_, other *peer.NodeStatus) { other.Node.Uptime = time.Minute },
+		"disk is hung":  func(_, other *peer.NodeStatus) { other.Node.Backends[0].NotReady = "hung" },
+		"hints wait":    func(_, other *peer.NodeStatus) { other.Node.Backends[1].NotReady = "failed" },
 	} {
-		var nodes []inspect.NodeStatus
+		var nodes []peer.NodeStatus
 		for _, id := range []foci.BackendID{a, b} {
-			nodes = append(nodes, inspect.NodeStatus{Node: &report.NodeReport{Uptime: 99 * time.Hour, Backends: []report.BackendReport{{ID: id}}}})
+			nodes = append(nodes, peer.NodeStatus{Node: &report.NodeReport{Uptime: 99 * time.Hour, Backends: []report.BackendReport{{ID: id}}}})
 		}
 		nodes[0].Node.OldestSync = report.OldestSync{Backend: a, With: b, Time: now.Add(-2 * time.Hour), Every: time.Minute}
 		nodes[1].Node.Backends = append(nodes[1].Node.Backends, report.BackendReport{ID: neighbor})
 		change(&nodes[0], &nodes[1])
-		found := Health(nodes, &manage.LayoutStatus{Backends: []manage.LayoutBackend{{ID: b}, {ID: neighbor}}}, now)
+		found := Reported(nodes, &topology.LayoutStatus{Backends: []topology.LayoutBackend{{ID: b}, {ID: neighbor}}}, now)
 		if slices.ContainsFunc(found, func(f Finding) bool { return f.Kind == OutOfSync }) != (name == "") {
 			t.Errorf("%q: got %+v", name, found)
 		}
-		found = Health(nodes, &manage.LayoutStatus{Automatic: true, Backends: []manage.LayoutBackend{{ID: b}, {ID: neighbor}}}, now)
+		found = Reported(nodes, &topology.LayoutStatus{Automatic: true, Backends: []topology.LayoutBackend{{ID: b}, {ID: neighbor}}}, now)
 		if slices.ContainsFunc(found, func(f Finding) bool { return f.Kind == OutOfSync }) != (name == "" || name == "hints wait") {
 			t.Errorf("%q with automatic placement: got %+v", name, found)
 		}
@@ -87,8 +87,8 @@ func TestKeeperGetsTimeToJoin(t *testing.T) {
 		uptime, layoutAge time.Duration
 		findings          int
 	}{{time.Hour, time.Hour, 1}, {time.Minute, time.Hour, 0}, {time.Hour, time.Second, 0}} {
-		l := &manage.LayoutStatus{Keepers: []manage.KeeperStatus{{Up: true}}, History: []manage.LayoutEvent{{Time: now.Add(-c.layoutAge)}}}
-		if found := Health([]inspect.NodeStatus{{Node: &report.NodeReport{Uptime: c.uptime}}}, l, now); len(found) != c.findings {
+		l := &topology.LayoutStatus{Keepers: []topology.KeeperStatus{{Up: true}}, History: []topology.LayoutEvent{{Time: now.Add(-c.layoutAge)}}}
+		if found := Reported([]peer.NodeStatus{{Node: &report.NodeReport{Uptime: c.uptime}}}, l, now); len(found) != c.findings {
 			t.Errorf("%+v: got %+v", c, found)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -17,7 +17,7 @@ const (
 
 // lostLayout reports a node whose layout is older than its disks, usually because the node's directory was set up again.
 // Trying a layout that is still too old is safe, because the node then stays out of quorum.
-func (e *examination) lostLayout(n *inspect.NodeStatus, isAutomatic bool) {
+func (e *examination) lostLayout(n *peer.NodeStatus, isAutomatic bool) {
 	detail := fmt.Sprintf("it has the layout of epoch %d, and its disks have used the layout of epoch %d", n.Node.Epoch, n.Node.DiskEpoch)
 	cause, file := detail, fmt.Sprintf("an exported or backed-up layout of epoch %d or later", n.Node.DiskEpoch)
 	if isAutomatic {
@@ -45,7 +45,7 @@ func damageRemedy(b *report.BackendReport) remedy.Steps {
 }
 
 // groupsWithData returns the groups in which some backend reports objects, versions or shards.
-func groupsWithData(nodes []inspect.NodeStatus) map[foci.Group]bool {
+func groupsWithData(nodes []peer.NodeStatus) map[foci.Group]bool {
 	all := map[foci.Group]bool{}
 	for i := range nodes {
 		if n := nodes[i].Node; n != nil {

@@ -6,14 +6,13 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
-func (e *examination) stuckMoves(nodes []inspect.NodeStatus, l *manage.LayoutStatus) {
+func (e *examination) stuckMoves(nodes []peer.NodeStatus, l *topology.LayoutStatus) {
 	var down []string
 	for i := range nodes {
 		if n := &nodes[i]; n.Node == nil && len(n.Groups) > 0 {
@@ -27,7 +26,7 @@ func (e *examination) stuckMoves(nodes []inspect.NodeStatus, l *manage.LayoutSta
 			continue
 		}
 		reported[m.Backend] = true
-		isPlanned := l.Automatic && slices.ContainsFunc(l.Backends, func(b manage.LayoutBackend) bool { return b.Disk == m.Backend })
+		isPlanned := l.Automatic && slices.ContainsFunc(l.Backends, func(b topology.LayoutBackend) bool { return b.Disk == m.Backend })
 		if isPlanned && !m.Merging && slices.Contains(down, m.Node) { // The node has a finding, and healing ends the move.
 			continue
 		}

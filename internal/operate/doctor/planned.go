@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/capacity"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 )
@@ -33,7 +33,7 @@ type hardware struct {
 // Planned finds the automatically placed buckets that have too few replicas, or that depend on one machine or zone.
 // Such a dependence is reported even if the hardware allows nothing better, or if running moves will end it. The reason
 // is that a rebuild can cause the dependence without an operator's consent.
-func Planned(l *layout.Snapshot, nodes []inspect.NodeStatus, isFinal bool) (found []Finding) {
+func Planned(l *layout.Snapshot, nodes []peer.NodeStatus, isFinal bool) (found []Finding) {
 	if !l.IsAutomatic() {
 		return nil
 	}

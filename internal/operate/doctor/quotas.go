@@ -8,9 +8,9 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/objectlock"
-	"github.com/foci-store/foci/internal/manage"
 )
 
 // quotaWarning is the fraction of a limit at which a quota is reported.
@@ -35,7 +35,7 @@ func (u quotaUse) String() string {
 
 // Quotas returns a finding for each limit of a prefix that is nearly reached. An operator can accept the finding, because a
 // tenant may stay at a limit for good.
-func Quotas(all []manage.PrefixUsage) (found []Finding) {
+func Quotas(all []bucketlayout.PrefixUsage) (found []Finding) {
 	for _, p := range all {
 		for _, u := range []quotaUse{{"bytes", p.UsedBytes, p.Bytes}, {"objects", p.UsedObjects, p.Objects}, {"buckets", p.UsedBuckets, p.Buckets}} {
 			if u.isNearLimit() {

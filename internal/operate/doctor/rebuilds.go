@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/healing"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 )
 
@@ -18,7 +18,7 @@ const (
 
 // Rebuilds returns a finding for each group that holds too much data to leave room for a rebuild. One note covers all
 // groups that were set up without a spare disk. Another note covers all groups that hold the only copy of a bucket.
-func Rebuilds(s *manage.HealingStatus) (found []Finding) {
+func Rebuilds(s *topology.HealingStatus) (found []Finding) {
 	var noSpare, noCopy []foci.Group
 	for _, g := range s.Gaps {
 		reason := healing.Reason(g.Reason)
@@ -51,7 +51,7 @@ func Rebuilds(s *manage.HealingStatus) (found []Finding) {
 
 const addToSomeGroup remedy.Command = "foci disk add NODE --group GROUP --dir DIR --wait"
 
-func outgrownGroup(g manage.HealingGap) Finding {
+func outgrownGroup(g topology.HealingGap) Finding {
 	owner := ownerOf(g.Group)
 	f := New(NoRoomToRebuild, owner, fmt.Sprintf("healing could not rebuild disk %s of node %s if that disk failed: %s", g.Backend.Short(), g.Node, g.Why),
 		addSpare(addDisk(g.Node, g.Group)))

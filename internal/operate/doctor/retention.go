@@ -4,12 +4,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // historyLimit finds nodes whose data was written by a release that kept every version.
-func (e *examination) historyLimit(nodes []inspect.NodeStatus) {
+func (e *examination) historyLimit(nodes []peer.NodeStatus) {
 	var names []string
 	for i := range nodes {
 		n := &nodes[i]

@@ -3,18 +3,18 @@ package doctor
 import (
 	"slices"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/healing"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // returnedDisks finds a node's returned disks that still have their old data. If healing is suspended, or would not take
 // the disk back, that wait has its own finding.
-func returnedDisks(s *manage.HealingStatus, n *inspect.NodeStatus) (found []Finding) {
+func returnedDisks(s *topology.HealingStatus, n *peer.NodeStatus) (found []Finding) {
 	for i := range n.Vacant {
 		b := &n.Vacant[i]
-		isAwaited := slices.ContainsFunc(s.Waits, func(w manage.HealingWait) bool {
+		isAwaited := slices.ContainsFunc(s.Waits, func(w topology.HealingWait) bool {
 			return w.Backend == b.ID && healing.Reason(w.Reason) == healing.Settling
 		})
 		if !isAwaited || b.Disk != report.DiskReturned && b.Disk != report.DiskKept {

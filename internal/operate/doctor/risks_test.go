@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/capacity"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -18,7 +18,7 @@ import (
 
 func TestWorseRiskWarnsAgain(t *testing.T) {
 	ofNode := func(n report.NodeReport) Finding {
-		return Health([]inspect.NodeStatus{{Name: "n1", Node: &n}}, &manage.LayoutStatus{}, time.Now())[0]
+		return Reported([]peer.NodeStatus{{Name: "n1", Node: &n}}, &topology.LayoutStatus{}, time.Now())[0]
 	}
 	percentFree := func(free uint64) Finding {
 		return ofNode(report.NodeReport{Backends: []report.BackendReport{{Free: free, LogBytes: 100 - free}}})
@@ -65,11 +65,11 @@ func TestRiskKeysNeverChange(t *testing.T) {
 	}
 	node := &report.NodeReport{MaxFiles: 1000, Backends: []report.BackendReport{{ID: id, Free: 9, LogBytes: 91, KeepsHistory: true}}}
 	got := keys(slices.Concat(
-		Health([]inspect.NodeStatus{{Name: "n1", Node: node}}, &manage.LayoutStatus{}, now),
+		Reported([]peer.NodeStatus{{Name: "n1", Node: node}}, &topology.LayoutStatus{}, now),
 		Groups(clusterOf(t, "1 2 3", "1"))[1:],
 		Expiring("n1", []report.Expiry{{What: report.ExpiringS3Certificate, Ends: now.Add(day), Lifetime: day, Manual: true}}, now),
-		Quotas([]manage.PrefixUsage{{Prefix: "a-", Buckets: 2, UsedBuckets: 2}}),
-		Rebuilds(&manage.HealingStatus{Gaps: []manage.HealingGap{{Reason: "no-room"}}}),
+		Quotas([]bucketlayout.PrefixUsage{{Prefix: "a-", Buckets: 2, UsedBuckets: 2}}),
+		Rebuilds(&topology.HealingStatus{Gaps: []topology.HealingGap{{Reason: "no-room"}}}),
 		Jobs([]job.Status{{ID: "7", Health: job.Paused}}),
 		[]Finding{
 			*openChoice(&capacity.Trade{Benefit: "keep 3 replicas"}),

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
@@ -15,7 +15,7 @@ import (
 
 const checkBucket remedy.Lookup = "foci bucket check BUCKET"
 
-func (e *examination) shards(n *inspect.NodeStatus) {
+func (e *examination) shards(n *peer.NodeStatus) {
 	for i := range n.Node.Backends {
 		b := &n.Node.Backends[i]
 		switch why := topology.ShardProblem(b); {

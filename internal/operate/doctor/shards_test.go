@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -34,18 +34,18 @@ func TestCrowdedNodes(t *testing.T) {
 }
 
 func TestStuckMoveNamesUnreadableObjects(t *testing.T) {
-	nodes := []inspect.NodeStatus{{Name: "n1", Node: &report.NodeReport{Backends: []report.BackendReport{{MissingShards: 3}}}}}
-	got := brief(Health(nodes, &manage.LayoutStatus{Moves: []report.MoveReport{{Node: "n1", Merging: true, Stuck: true}}}, time.Now())...)
+	nodes := []peer.NodeStatus{{Name: "n1", Node: &report.NodeReport{Backends: []report.BackendReport{{MissingShards: 3}}}}}
+	got := brief(Reported(nodes, &topology.LayoutStatus{Moves: []report.MoveReport{{Node: "n1", Merging: true, Stuck: true}}}, time.Now())...)
 	if !regexp.MustCompile(`stuck move .*--accept-loss; .*foci bucket check`).MatchString(got) {
 		t.Errorf("found %s", got)
 	}
 }
 
 func TestMissingShards(t *testing.T) {
-	nodes := []inspect.NodeStatus{{Name: "n1", Node: &report.NodeReport{Backends: []report.BackendReport{
+	nodes := []peer.NodeStatus{{Name: "n1", Node: &report.NodeReport{Backends: []report.BackendReport{
 		{Dir: "complete", Shards: 9, WaitingBytes: 100}, {Dir: "rebuilding", MissingShards: 3}, {Dir: "stuck", MissingShards: 3, LostRecords: 1},
 	}}}}
-	got := brief(Health(nodes, &manage.LayoutStatus{}, time.Now())...)
+	got := brief(Reported(nodes, &topology.LayoutStatus{}, time.Now())...)
 	if want := `^{missing shards n1 rebuilding .*3 missing shards.*repair run.*}{missing shards n1 stuck .*decode 1 record .*bucket check[^{]*$`; !regexp.MustCompile(want).MatchString(got) {
 		t.Errorf("found %s", got)
 	}

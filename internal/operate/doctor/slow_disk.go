@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -22,15 +22,15 @@ const (
 )
 
 // slowDisks finds the disks that are much slower than their peers.
-func (e *examination) slowDisks(nodes []inspect.NodeStatus) {
+func (e *examination) slowDisks(nodes []peer.NodeStatus) {
 	var times []time.Duration
-	eachMeasuredDisk(nodes, func(_ *inspect.NodeStatus, b *report.BackendReport) { times = append(times, b.ServiceTime) })
+	eachMeasuredDisk(nodes, func(_ *peer.NodeStatus, b *report.BackendReport) { times = append(times, b.ServiceTime) })
 	if len(times) < 2 {
 		return
 	}
 	slices.Sort(times)
 	peers := times[(len(times)-2)/2] // If a disk is slower than this value, the value equals the lower median of the other disks.
-	eachMeasuredDisk(nodes, func(n *inspect.NodeStatus, b *report.BackendReport) {
+	eachMeasuredDisk(nodes, func(n *peer.NodeStatus, b *report.BackendReport) {
 		degraded := b.ServiceTime >= max(degradedServiceTime, degradedFactor*b.BestServiceTime)
 		if b.ServiceTime < slowDiskFactor*peers || b.ServiceTime < brokenServiceTime && !degraded {
 			return
@@ -45,7 +45,7 @@ func (e *examination) slowDisks(nodes []inspect.NodeStatus) {
 }
 
 // eachMeasuredDisk calls visit for each backend that has a service time and is not hung.
-func eachMeasuredDisk(nodes []inspect.NodeStatus, visit func(*inspect.NodeStatus, *report.BackendReport)) {
+func eachMeasuredDisk(nodes []peer.NodeStatus, visit func(*peer.NodeStatus, *report.BackendReport)) {
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Node == nil {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -28,12 +28,12 @@ func TestSlowDisks(t *testing.T) {
 		"an overloaded machine":                 {[]disk{{400 * ms, ms}, {150 * ms, ms}, {200 * ms, ms}}, false},
 		"peers that have just started":          {[]disk{broken, {}, {}}, false},
 	} {
-		var nodes []inspect.NodeStatus
+		var nodes []peer.NodeStatus
 		for i, d := range c.disks {
 			backend := report.BackendReport{Dir: "/data", ServiceTime: d.present, BestServiceTime: d.best}
-			nodes = append(nodes, inspect.NodeStatus{Name: fmt.Sprint("n", i), Node: &report.NodeReport{Backends: []report.BackendReport{backend}}})
+			nodes = append(nodes, peer.NodeStatus{Name: fmt.Sprint("n", i), Node: &report.NodeReport{Backends: []report.BackendReport{backend}}})
 		}
-		found := Health(nodes, new(manage.LayoutStatus), time.Now())
+		found := Reported(nodes, new(topology.LayoutStatus), time.Now())
 		named := len(found) == 1 && found[0].Thing == "n0 /data" && strings.Contains(found[0].Why, "much slower than its peers")
 		if c.slow && !named || !c.slow && len(found) > 0 {
 			t.Errorf("%s: the findings are %+v", name, found)

@@ -8,8 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/remedy"
@@ -28,7 +27,7 @@ const (
 var freeSpace = lose("delete objects with %v, then run %v", removeKey, collectGarbage)
 
 // space reports a served disk that rejects writes or is nearly full.
-func (e *examination) space(n *inspect.NodeStatus, b *report.BackendReport) {
+func (e *examination) space(n *peer.NodeStatus, b *report.BackendReport) {
 	const rejects = "the disk rejects writes: "
 	subject := diskOf(n, b)
 	free, used := float64(b.Free), float64(b.LogBytes)
@@ -54,7 +53,7 @@ func (e *examination) space(n *inspect.NodeStatus, b *report.BackendReport) {
 }
 
 // makeRoom returns the remedy for a disk that is full or nearly full.
-func makeRoom(n *inspect.NodeStatus, b *report.BackendReport) remedy.Steps {
+func makeRoom(n *peer.NodeStatus, b *report.BackendReport) remedy.Steps {
 	return slices.Concat(remedy.Steps{freeSpace}, addSpace(b), remedy.Only("if the disk is too small, %v", replaceDisk(n, b)))
 }
 
@@ -71,7 +70,7 @@ func addSpace(b *report.BackendReport) (steps remedy.Steps) {
 
 // pausedConversion reports the first disk on which a conversion is short of space, and compaction cannot free enough. A
 // conversion pauses briefly on most small disks, until compaction has removed the old shards.
-func (e *examination) pausedConversion(nodes []inspect.NodeStatus, l *manage.LayoutStatus) {
+func (e *examination) pausedConversion(nodes []peer.NodeStatus, l *topology.LayoutStatus) {
 	disks, reports := topology.DiskIDs(l), topology.ReportsByID(nodes)
 	for _, c := range l.Conversions {
 		for _, w := range c.Backends {
@@ -79,7 +78,7 @@ func (e *examination) pausedConversion(nodes []inspect.NodeStatus, l *manage.Lay
 			if w.MissingSpace == 0 || b == nil || b.GarbageBytes-min(b.GarbageBytes, b.HistoryBytes) >= w.MissingSpace {
 				continue
 			}
-			n := &inspect.NodeStatus{Name: w.Node}
+			n := &peer.NodeStatus{Name: w.Node}
 			f := e.add(ConversionPaused, cluster, fmt.Sprintf("a conversion has paused, because it needs %v more free space on %s", display.Size(w.MissingSpace), diskOf(n, b)), makeRoom(n, b)...)
 			if hasOtherFiles(b) {
 				f.SetSteps(append(remedy.Only("remove other files from the disk"), orElse(f.Steps)...)...)
@@ -174,7 +173,7 @@ func addDisk(node string, g foci.Group) remedy.Command {
 }
 
 // replaceDisk returns the step that moves a disk's data to another disk of the same node.
-func replaceDisk(n *inspect.NodeStatus, b *report.BackendReport) remedy.Step {
+func replaceDisk(n *peer.NodeStatus, b *report.BackendReport) remedy.Step {
 	add := addDisk(n.Name, b.Group)
 	if b.Group == 0 { // Automatic placement pauses until a failed disk is removed or rebuilt, so the command must not wait.
 		add = run("foci disk add %s --dir DIR", n.Name)

@@ -5,7 +5,7 @@ import (
 	"path"
 
 	"github.com/foci-store/foci/internal/base/mounts"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -20,7 +20,7 @@ func problemOf(b *report.BackendReport, complete string) string {
 }
 
 // unservedRemedy returns the remedy for a backend that its node does not serve.
-func unservedRemedy(n *inspect.NodeStatus, b *report.BackendReport) remedy.Steps {
+func unservedRemedy(n *peer.NodeStatus, b *report.BackendReport) remedy.Steps {
 	refill := do("if its content is lost or damaged, run %v", refillDisk(b.ID))
 	elsewhere := do("to use another path instead, %v", replaceDisk(n, b))
 	mount, repair := mountRemedies(n, b)
@@ -63,7 +63,7 @@ func unservedRemedy(n *inspect.NodeStatus, b *report.BackendReport) remedy.Steps
 }
 
 // mountRemedies returns the step for a disk that is not mounted, and the remedy for a disk that returns errors.
-func mountRemedies(n *inspect.NodeStatus, b *report.BackendReport) (mount remedy.Step, repair remedy.Steps) {
+func mountRemedies(n *peer.NodeStatus, b *report.BackendReport) (mount remedy.Step, repair remedy.Steps) {
 	const inspect = "check dmesg, the mount's options and the directory's owner"
 	if !hasOwnDisk(n, b) {
 		return do("put the directory back, or mount its disk"), remedy.Steps{do(inspect), do("if the directory has a disk of its own, you can unmount the disk")}
@@ -83,7 +83,7 @@ func isMergeable(b *report.BackendReport) bool { return b.Refusal.Cause == repor
 
 // remedyFor is like [unservedRemedy], but keeps the data of outdated disks if there are several. An acknowledged write survives
 // the loss of one disk, so setting aside the files of several disks could leave too few replicas or shards.
-func (e *examination) remedyFor(n *inspect.NodeStatus, b *report.BackendReport) remedy.Steps {
+func (e *examination) remedyFor(n *peer.NodeStatus, b *report.BackendReport) remedy.Steps {
 	if isMergeable(b) && e.outdatedDisks > 1 {
 		return remedy.Steps{
 			do("several disks are outdated, and the other disks may lack some of their data: mount the disks that have replaced them"),
@@ -94,7 +94,7 @@ func (e *examination) remedyFor(n *inspect.NodeStatus, b *report.BackendReport) 
 }
 
 // countOutdated returns the number of mergeable disks. The nodes must have one report for each disk.
-func countOutdated(nodes []inspect.NodeStatus) (count int) {
+func countOutdated(nodes []peer.NodeStatus) (count int) {
 	for i := range nodes {
 		n := nodes[i].Node
 		for j := 0; n != nil && j < len(n.Backends); j++ {
@@ -108,14 +108,14 @@ func countOutdated(nodes []inspect.NodeStatus) (count int) {
 
 // hasOwnDisk reports whether a backend's mount point is meant for the backend. No remedy may advise unmounting or replacing
 // the system disk, or a file system such as /home.
-func hasOwnDisk(n *inspect.NodeStatus, b *report.BackendReport) bool {
+func hasOwnDisk(n *peer.NodeStatus, b *report.BackendReport) bool {
 	isNear := b.MountPoint == b.Dir || b.MountPoint == path.Dir(b.Dir)
 	own := n.Node.Directory.Path
 	return isNear && len(b.MountPoint) > len("/") && path.IsAbs(own) && !mounts.Contains(b.MountPoint, own)
 }
 
 // failingDisk reports a served backend whose disk keeps causing errors.
-func (e *examination) failingDisk(n *inspect.NodeStatus, b *report.BackendReport) {
+func (e *examination) failingDisk(n *peer.NodeStatus, b *report.BackendReport) {
 	if b.Failing != "" {
 		e.add(DiskFailing, diskOf(n, b), "the disk is failing: "+b.Failing,
 			do("replace the disk once healing has moved its data away: see %v", seeHealing), do("or %v", replaceDisk(n, b)))

@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 func TestAdviceToEmptyADirectoryIsMarked(t *testing.T) {
 	b := report.BackendReport{Dir: "/a", NotReady: "x", Disk: report.DiskForeign, Refusal: report.Refusal{Advice: "empty the directory"}}
-	steps := unservedRemedy(&inspect.NodeStatus{Name: "n2", Node: new(report.NodeReport)}, &b)
+	steps := unservedRemedy(&peer.NodeStatus{Name: "n2", Node: new(report.NodeReport)}, &b)
 	if last := steps[len(steps)-1]; !strings.Contains(last.Text, b.Refusal.Advice) || !last.LosesData || steps[0].LosesData {
 		t.Errorf("the steps are %#v, want the node's advice last and marked", steps)
 	}
@@ -35,9 +35,9 @@ func TestRemediesFitTheStateOfTheDisk(t *testing.T) {
 		{report.BackendReport{NotReady: "x", Disk: report.DiskMissing}, "remove disk", "blank disk"},
 		{report.BackendReport{Failing: "many errors"}, "replace the disk", "disk refill"},
 	} {
-		node := inspect.NodeStatus{Name: "n2", Node: &report.NodeReport{Backends: []report.BackendReport{test.report}}}
+		node := peer.NodeStatus{Name: "n2", Node: &report.NodeReport{Backends: []report.BackendReport{test.report}}}
 		node.Node.Directory.Path = "/home/ann/keys"
-		found := Health([]inspect.NodeStatus{node}, new(manage.LayoutStatus), time.Now())
+		found := Reported([]peer.NodeStatus{node}, new(topology.LayoutStatus), time.Now())
 		if len(found) != 1 || !strings.Contains(found[0].Remedy, test.says) || strings.Contains(found[0].Remedy, test.avoids) {
 			t.Errorf("found %+v, want one remedy with %q and without %q", found, test.says, test.avoids)
 		}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
@@ -34,7 +34,7 @@ func (w weighed) sizePerWeight() float64 { return w.size / float64(w.Weight) }
 // unfitWeights finds the groups in which one disk is full long before the other disks. It skips a group while data
 // moves in the group, or while the size of one of its disks is unknown. It also skips the groups that share a file
 // system with another group, because no weights of a single group are right for that disk.
-func (p *placement) unfitWeights(nodes []inspect.NodeStatus) (found []Finding) {
+func (p *placement) unfitWeights(nodes []peer.NodeStatus) (found []Finding) {
 	reports, skipped := topology.ReportsByID(nodes), map[foci.Group]bool{}
 	for _, m := range p.Moves {
 		skipped[m.Group] = true

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -41,7 +41,7 @@ func TestUnfitWeights(t *testing.T) {
 		for i, d := range c.disks {
 			reported.Backends = append(reported.Backends, report.BackendReport{ID: l.Backends[i].ID, Growth: report.GrowthReport{Device: uint64(d.device), Total: uint64(d.size) << 40}})
 		}
-		found, got := Groups(s, []inspect.NodeStatus{{ID: l.Nodes[0].ID, Node: reported}}), ""
+		found, got := Groups(s, []peer.NodeStatus{{ID: l.Nodes[0].ID, Node: reported}}), ""
 		for _, f := range found {
 			for _, match := range regexp.MustCompile(`disk weight \w+( \d+)`).FindAllStringSubmatch(f.Remedy, -1) {
 				got += match[1]

@@ -8,13 +8,13 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
 // Bucket declares a bucket. It is also the record of the declaration that was last applied.
@@ -117,20 +117,20 @@ func (a applier) changeBucket(ctx context.Context, b *Bucket, last Bucket) error
 	}
 	// An administrator has already accepted the risk of the bucket's code.
 	size := cmp.Or(int64(b.ErasureMinSize), int64(erasure.DefaultMinSize(target.Code, false)))
-	o := manage.GroupOptions{ErasureMinSize: size, AcceptLowerRedundancy: true, Why: why}
-	_, err := manage.SetErasure(ctx, cl, b.Name, target.Erasure(), target.Groups, o)
+	o := bucketlayout.GroupOptions{ErasureMinSize: size, AcceptLowerRedundancy: true, Why: why}
+	_, err := bucketlayout.SetErasure(ctx, cl, b.Name, target.Erasure(), target.Groups, o)
 	return err
 }
 
 // changeRedundancy starts the conversion to newly declared replicas or a newly declared code. Nobody is present to
 // confirm a risky change, so a declaration never lowers the redundancy of an existing bucket.
 func (b *Bucket) changeRedundancy(ctx context.Context, cl *client.Client, last Bucket) (err error) {
-	switch o := (manage.GroupOptions{Why: why}); {
+	switch o := (bucketlayout.GroupOptions{Why: why}); {
 	case b.Replicas != 0 && b.Replicas != last.Replicas:
-		_, err = manage.SetReplicas(ctx, cl, b.Name, b.Replicas, o)
+		_, err = bucketlayout.SetReplicas(ctx, cl, b.Name, b.Replicas, o)
 	case b.Erasure != "" && b.Erasure != last.Erasure:
 		o.ErasureMinSize = int64(b.ErasureMinSize)
-		_, err = manage.SetErasure(ctx, cl, b.Name, b.Erasure, nil, o)
+		_, err = bucketlayout.SetErasure(ctx, cl, b.Name, b.Erasure, nil, o)
 	}
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return foci.Errorf(foci.Invalid, "a declaration cannot lower the redundancy: make the change with foci bucket set %s", b.Name)

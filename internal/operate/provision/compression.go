@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 )
 
 // compressionRecord holds the default compression that was last applied.
@@ -20,7 +20,7 @@ func (a applier) defaultCompression(ctx context.Context, c client.Compression) e
 	if err != nil || last.Compress == c {
 		return err
 	}
-	if err := manage.SetDefaultCompression(ctx, a.session.Client(), c, "the declared default"); err != nil {
+	if err := bucketlayout.SetDefaultCompression(ctx, a.session.Client(), c, "the declared default"); err != nil {
 		return err
 	}
 	_, err = records.Put(ctx, key, compressionRecord{c}, version)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // Roster names all users in the values of a Helm release. Unlike [Declaration.Users], it includes the users whose secret

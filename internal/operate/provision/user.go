@@ -8,11 +8,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/remote/table"
-	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 

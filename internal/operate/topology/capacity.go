@@ -5,15 +5,15 @@ import (
 	"fmt"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/capacity"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // Capacity describes an automatic cluster to package capacity. The buckets may be nil.
-func Capacity(l *layout.Snapshot, nodes []inspect.NodeStatus, buckets map[string]manage.Redundancy) *capacity.Cluster {
+func Capacity(l *layout.Snapshot, nodes []peer.NodeStatus, buckets map[string]bucketlayout.Redundancy) *capacity.Cluster {
 	c := &capacity.Cluster{Layout: l, Places: KnownPlaces(l, nodes), Disks: map[foci.BackendID]capacity.Disk{}}
 	reports, devices := ReportsByID(ByDisk(true, nodes)), layout.JoinDisks(DevicesOf(nodes))
 	sharers, stored := map[Volume]float64{}, map[Volume]float64{}
@@ -46,7 +46,7 @@ func Capacity(l *layout.Snapshot, nodes []inspect.NodeStatus, buckets map[string
 }
 
 // contentOf derives the size of a coded bucket's small objects from its size on disk.
-func contentOf(r *manage.Redundancy) capacity.Content {
+func contentOf(r *bucketlayout.Redundancy) capacity.Content {
 	c := capacity.Content{Bytes: float64(r.ContentBytes - r.SavedBytes)}
 	if code, err := record.ParseCode(r.Code); err == nil {
 		shard := 1 / float64(code.Data)

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -26,7 +26,7 @@ func TestOutageOfABackendThatIsNewerThanTheReports(t *testing.T) {
 		"failed backend": {[]report.BackendReport{{ID: disk}, {ID: extra, NotReady: "failed"}}, true},
 		"no report":      {nil, true},
 	} {
-		nodes := []inspect.NodeStatus{{Node: &report.NodeReport{Backends: c.reports}}}
+		nodes := []peer.NodeStatus{{Node: &report.NodeReport{Backends: c.reports}}}
 		if got := Capacity(l, nodes, nil).Outage; (got != "") != c.isOutage {
 			t.Errorf("%s: the outage is %q", name, got)
 		}

@@ -8,9 +8,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -24,7 +23,7 @@ func Subject(isAutomatic bool, bucket string) string {
 
 // ByDisk returns a copy of the reports in which each automatically placed disk is one backend of group 0. That
 // backend has the disk's ID and directory, and the counts and problems of all the disk's backends.
-func ByDisk(isAutomatic bool, nodes []inspect.NodeStatus) []inspect.NodeStatus {
+func ByDisk(isAutomatic bool, nodes []peer.NodeStatus) []peer.NodeStatus {
 	if !isAutomatic {
 		return nodes
 	}
@@ -98,7 +97,7 @@ func addBackend(d, b *report.BackendReport) {
 }
 
 // DiskIDs returns the ID by which an operator knows each backend of the layout.
-func DiskIDs(l *manage.LayoutStatus) map[foci.BackendID]foci.BackendID {
+func DiskIDs(l *LayoutStatus) map[foci.BackendID]foci.BackendID {
 	ids := map[foci.BackendID]foci.BackendID{}
 	for _, b := range l.AllBackends() {
 		ids[b.ID] = b.ID
@@ -110,8 +109,8 @@ func DiskIDs(l *manage.LayoutStatus) map[foci.BackendID]foci.BackendID {
 }
 
 // DisksOf returns the state of each disk. An automatically placed disk has group 0; see [ByDisk].
-func DisksOf(l *manage.LayoutStatus, nodes []inspect.NodeStatus) (disks []BackendStatus) {
-	ids, byDisk := DiskIDs(l), manage.LayoutStatus{Moves: slices.Clone(l.Moves)}
+func DisksOf(l *LayoutStatus, nodes []peer.NodeStatus) (disks []BackendStatus) {
+	ids, byDisk := DiskIDs(l), LayoutStatus{Moves: slices.Clone(l.Moves)}
 	for i := range byDisk.Moves {
 		byDisk.Moves[i].Backend = ids[l.Moves[i].Backend]
 	}
@@ -129,7 +128,7 @@ func DisksOf(l *manage.LayoutStatus, nodes []inspect.NodeStatus) (disks []Backen
 }
 
 // ReportsByID returns the reports of the backends on the nodes that have responded.
-func ReportsByID(nodes []inspect.NodeStatus) map[foci.BackendID]*report.BackendReport {
+func ReportsByID(nodes []peer.NodeStatus) map[foci.BackendID]*report.BackendReport {
 	all := map[foci.BackendID]*report.BackendReport{}
 	for i := range nodes {
 		if n := nodes[i].Node; n != nil {
@@ -142,7 +141,7 @@ func ReportsByID(nodes []inspect.NodeStatus) map[foci.BackendID]*report.BackendR
 }
 
 // DevicesOf returns the IDs of the physical disks below each backend, for [layout.JoinDisks].
-func DevicesOf(nodes []inspect.NodeStatus) map[foci.BackendID][]uint64 {
+func DevicesOf(nodes []peer.NodeStatus) map[foci.BackendID][]uint64 {
 	devices := map[foci.BackendID][]uint64{}
 	for id, b := range ReportsByID(nodes) {
 		for _, d := range b.Hardware.Devices {
@@ -167,7 +166,7 @@ func VolumeOf(b *report.BackendReport) Volume {
 }
 
 // KnownPlaces is like [PlacesOf], and adds the recorded places of the nodes that are down.
-func KnownPlaces(l *layout.Snapshot, nodes []inspect.NodeStatus) layout.Places {
+func KnownPlaces(l *layout.Snapshot, nodes []peer.NodeStatus) layout.Places {
 	places := l.RecordedPlaces()
 	maps.Copy(places, PlacesOf(nodes))
 	return places

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/manage"
 )
 
 // These constants are the assumed transfer rates of one backend, per second, when there is no
@@ -16,7 +15,7 @@ const (
 
 // EstimateDuration estimates the duration of a plan from the backend that receives the most data. If moves are
 // running, it uses the rate of the fastest.
-func EstimateDuration(l *manage.LayoutStatus, p *manage.LayoutPlan) time.Duration {
+func EstimateDuration(l *LayoutStatus, p *LayoutPlan) time.Duration {
 	objects, bytes := map[foci.BackendID]float64{}, map[foci.BackendID]float64{}
 	for _, t := range p.Transfers {
 		objects[t.To] += float64(t.Objects)

@@ -10,13 +10,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // FindNode finds a node in the layout by its name or by a unique prefix of its ID.
-func FindNode(l *manage.LayoutStatus, text string) (*manage.LayoutNode, error) {
-	var found []*manage.LayoutNode
+func FindNode(l *LayoutStatus, text string) (*LayoutNode, error) {
+	var found []*LayoutNode
 	for i := range l.Nodes {
 		n := &l.Nodes[i]
 		if n.Name == text {
@@ -33,8 +32,8 @@ func FindNode(l *manage.LayoutStatus, text string) (*manage.LayoutNode, error) {
 }
 
 // FindBackend finds a backend in the layout by a unique prefix of its ID. The backend may be vacant.
-func FindBackend(l *manage.LayoutStatus, text string) (*manage.LayoutBackend, error) {
-	var found []*manage.LayoutBackend
+func FindBackend(l *LayoutStatus, text string) (*LayoutBackend, error) {
+	var found []*LayoutBackend
 	for _, b := range l.AllBackends() {
 		if hasIDPrefix(b.ID.String(), text) {
 			found = append(found, &b)
@@ -61,7 +60,7 @@ func lookupError(what, text string, found int, fix string) error {
 }
 
 // BackendName formats a backend as its short ID and the name of its node.
-func BackendName(l *manage.LayoutStatus, id foci.BackendID) string {
+func BackendName(l *LayoutStatus, id foci.BackendID) string {
 	for _, b := range l.AllBackends() {
 		if b.ID == id {
 			return id.Short() + " (" + b.Name + ")"
@@ -77,10 +76,10 @@ const discoveryTimeout = 5 * time.Second
 const discoveryInterval = 100 * time.Millisecond
 
 // findNewMember finds a member that is not in the layout yet, by its address or a prefix of its ID.
-func findNewMember(ctx context.Context, cl *client.Client, l *manage.LayoutStatus, text string) (*inspect.Route, error) {
+func findNewMember(ctx context.Context, cl *client.Client, l *LayoutStatus, text string) (*peer.Route, error) {
 	for deadline := time.Now().Add(discoveryTimeout); ; {
-		var found, others []inspect.Route
-		for _, r := range inspect.Routes(cl) {
+		var found, others []peer.Route
+		for _, r := range peer.Routes(cl) {
 			switch known, _ := FindNode(l, r.ID.String()); {
 			case !hasAddress(&r, text) && !hasIDPrefix(r.ID.String(), text):
 				if known == nil && r.Role == foci.RoleData {
@@ -114,10 +113,10 @@ func findNewMember(ctx context.Context, cl *client.Client, l *manage.LayoutStatu
 
 // preferResponding drops the members that do not respond, unless none responds. The mesh remembers a member for a while after
 // that member has stopped, and a reinstalled machine has a new ID at the same address.
-func preferResponding(ctx context.Context, cl *client.Client, members []inspect.Route) []inspect.Route {
-	guests, _ := inspect.Guests(ctx, cl) // After an error, no member counts as responding.
-	responding := slices.DeleteFunc(slices.Clone(members), func(r inspect.Route) bool {
-		return !slices.ContainsFunc(guests, func(g inspect.NodeStatus) bool { return g.ID == r.ID && g.Up })
+func preferResponding(ctx context.Context, cl *client.Client, members []peer.Route) []peer.Route {
+	guests, _ := peer.Guests(ctx, cl) // After an error, no member counts as responding.
+	responding := slices.DeleteFunc(slices.Clone(members), func(r peer.Route) bool {
+		return !slices.ContainsFunc(guests, func(g peer.NodeStatus) bool { return g.ID == r.ID && g.Up })
 	})
 	if len(responding) == 0 {
 		return members
@@ -125,7 +124,7 @@ func preferResponding(ctx context.Context, cl *client.Client, members []inspect.
 	return responding
 }
 
-func notMemberError(text string, others []inspect.Route) error {
+func notMemberError(text string, others []peer.Route) error {
 	e := &foci.Error{Kind: foci.NotFound, Where: "node " + foci.Clip(text), Msg: "is not a member of the cluster", Fix: "start the node with foci serve --seed and the address of another node; see foci help node add"}
 	for i, r := range others {
 		if i == 0 {
@@ -140,7 +139,7 @@ func notMemberError(text string, others []inspect.Route) error {
 
 // hasAddress reports whether text matches one of a node's addresses, in full, as host:port, or as a
 // host.
-func hasAddress(r *inspect.Route, text string) bool {
+func hasAddress(r *peer.Route, text string) bool {
 	for _, a := range r.Addrs {
 		hostPort, _, _ := cutLast(a.Addr, ":")
 		host, _, err := net.SplitHostPort(hostPort)

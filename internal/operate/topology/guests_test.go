@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 func TestPresentGuests(t *testing.T) {
 	t.Parallel()
 	var names []string
-	for _, n := range PresentGuests([]inspect.NodeStatus{
+	for _, n := range PresentGuests([]peer.NodeStatus{
 		{Name: "removed", Role: foci.RoleData},
 		{Name: "joining", Role: foci.RoleData, Up: true},
 		{Name: "wrong clock", Role: foci.RoleData, ClockRefused: true},

@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/spread"
 )
 
 // PlacesOf returns the places that the nodes have reported.
-func PlacesOf(nodes []inspect.NodeStatus) layout.Places {
+func PlacesOf(nodes []peer.NodeStatus) layout.Places {
 	places := layout.Places{}
 	for i := range nodes {
 		if r := nodes[i].Node; r != nil && r.Machine != "" {

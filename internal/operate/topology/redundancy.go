@@ -5,13 +5,13 @@ import (
 	"strconv"
 
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // CodeText returns "replicated", a code such as "4+2", or a code with a transitional state, such as "4+2 (growing)".
-func CodeText(r *manage.Redundancy) string {
+func CodeText(r *bucketlayout.Redundancy) string {
 	switch {
 	case r.Code == "":
 		return r.State
@@ -22,7 +22,7 @@ func CodeText(r *manage.Redundancy) string {
 }
 
 // RatioText formats the bytes on disk per byte stored. It returns "-" for a bucket without content.
-func RatioText(r *manage.Redundancy) string {
+func RatioText(r *bucketlayout.Redundancy) string {
 	if r.ContentBytes == 0 {
 		return "-"
 	}
@@ -60,7 +60,7 @@ func PlacesText(t report.Tolerance) (text string) {
 }
 
 // RedundancyProblems returns a sentence for each reason why a bucket's redundancy is reduced or its figures are uncertain.
-func RedundancyProblems(bucket string, r *manage.Redundancy) (problems []string) {
+func RedundancyProblems(bucket string, r *bucketlayout.Redundancy) (problems []string) {
 	if r.LostRecords > 0 || r.ObjectTolerance.Disks < 0 {
 		problems = append(problems, "some objects cannot be read at the moment: list them with foci bucket check "+bucket)
 	} else if r.Tolerance.Disks < 0 {
@@ -90,7 +90,7 @@ func ShardProblem(b *report.BackendReport) string {
 }
 
 // MissingShards returns the number of missing shards on the nodes that have responded.
-func MissingShards(nodes []inspect.NodeStatus) (missing int64) {
+func MissingShards(nodes []peer.NodeStatus) (missing int64) {
 	for i := range nodes {
 		if n := nodes[i].Node; n != nil {
 			for j := range n.Backends {
@@ -102,7 +102,7 @@ func MissingShards(nodes []inspect.NodeStatus) (missing int64) {
 }
 
 // StageFraction returns the finished part of the current stage of a change.
-func StageFraction(c *manage.GroupChange) (fraction float64) {
+func StageFraction(c *bucketlayout.GroupChange) (fraction float64) {
 	if c.TotalBytes > 0 {
 		return float64(c.ConvertedBytes) / float64(c.TotalBytes)
 	}

@@ -13,28 +13,27 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // Request is a layout change that an operator wants to make.
 type Request struct {
-	manage.LayoutChange
+	LayoutChange
 	Warning string // Warning describes what is removed. If it is not empty, the change needs confirmation.
 }
 
 // Removes reports whether the request removes a backend or its node.
-func (q *Request) Removes(b *manage.LayoutBackend) bool {
+func (q *Request) Removes(b *LayoutBackend) bool {
 	return slices.Contains(q.Remove, b.ID) || slices.Contains(q.RemoveNodes, b.Node)
 }
 
 // IsPlanned reports whether automatic placement carries out the request.
-func (q *Request) IsPlanned(l *manage.LayoutStatus) bool {
+func (q *Request) IsPlanned(l *LayoutStatus) bool {
 	if q.Placement != "" || !l.Automatic {
-		return q.Placement == manage.PlacementAutomatic
+		return q.Placement == PlacementAutomatic
 	}
-	return len(q.Limits) > 0 || slices.ContainsFunc(q.AddBackends, func(b manage.NewBackend) bool { return b.Group == 0 }) ||
-		slices.ContainsFunc(l.Backends, func(b manage.LayoutBackend) bool {
+	return len(q.Limits) > 0 || slices.ContainsFunc(q.AddBackends, func(b NewBackend) bool { return b.Group == 0 }) ||
+		slices.ContainsFunc(l.Backends, func(b LayoutBackend) bool {
 			return !b.Disk.IsZero() && q.Removes(&b) || b.Leaving && b.ID == q.Cancel
 		})
 }
@@ -48,8 +47,8 @@ type Disk struct {
 	Limit  int64
 }
 
-func (d Disk) on(node foci.NodeID) []manage.NewBackend {
-	return []manage.NewBackend{{Node: node, Group: d.Group, Dir: d.Dir, Weight: d.Weight, Limit: d.Limit}}
+func (d Disk) on(node foci.NodeID) []NewBackend {
+	return []NewBackend{{Node: node, Group: d.Group, Dir: d.Dir, Weight: d.Weight, Limit: d.Limit}}
 }
 
 // ParseWeight parses the weight of a backend.
@@ -64,7 +63,7 @@ func ParseWeight(text string) (uint32, error) {
 // AddNode returns the request that adds a running member, given by its address or a prefix of its ID.
 // In a manual cluster, a zero Disk adds no backend. In an automatic cluster, a Disk without a group and a directory
 // stands for all directories in the node's configuration, or else for one disk in the node's own directory.
-func AddNode(ctx context.Context, cl *client.Client, l *manage.LayoutStatus, member, name string, disks ...Disk) (*Request, error) {
+func AddNode(ctx context.Context, cl *client.Client, l *LayoutStatus, member, name string, disks ...Disk) (*Request, error) {
 	if !l.Automatic && slices.ContainsFunc(disks, func(d Disk) bool { return d.Group == 0 && d != Disk{} }) {
 		return nil, foci.Errorf(foci.Invalid, "a directory and a weight configure a backend: give its group too")
 	}
@@ -72,11 +71,11 @@ func AddNode(ctx context.Context, cl *client.Client, l *manage.LayoutStatus, mem
 	if err != nil {
 		return nil, err
 	}
-	n := manage.NewNode{ID: r.ID, Name: cmp.Or(name, "node-"+r.ID.Short())}
+	n := NewNode{ID: r.ID, Name: cmp.Or(name, "node-"+r.ID.Short())}
 	for _, addr := range r.Addrs {
 		n.Addrs = append(n.Addrs, addr.Addr)
 	}
-	q := &Request{LayoutChange: manage.LayoutChange{AddNodes: []manage.NewNode{n}}}
+	q := &Request{LayoutChange: LayoutChange{AddNodes: []NewNode{n}}}
 	for _, disk := range disks {
 		var m status.Measurement
 		switch {
@@ -99,7 +98,7 @@ func AddNode(ctx context.Context, cl *client.Client, l *manage.LayoutStatus, mem
 }
 
 // DrainNode returns the request that removes all backends of a node, and keeps the node in the layout.
-func DrainNode(l *manage.LayoutStatus, node string) (*Request, error) {
+func DrainNode(l *LayoutStatus, node string) (*Request, error) {
 	n, err := FindNode(l, node)
 	if err != nil {
 		return nil, err
@@ -118,13 +117,13 @@ func DrainNode(l *manage.LayoutStatus, node string) (*Request, error) {
 }
 
 // RemoveNode returns the request that removes a node with all its backends.
-func RemoveNode(l *manage.LayoutStatus, node string) (*Request, error) {
+func RemoveNode(l *LayoutStatus, node string) (*Request, error) {
 	return RemoveNodes(l, []string{node}, false)
 }
 
 // RemoveNodes returns the request that removes several nodes in one change. If the lost argument is true, the change
 // does not wait for the data of those nodes.
-func RemoveNodes(l *manage.LayoutStatus, nodes []string, lost bool) (*Request, error) {
+func RemoveNodes(l *LayoutStatus, nodes []string, lost bool) (*Request, error) {
 	var ids []foci.NodeID
 	var names []string
 	for _, node := range nodes {
@@ -139,13 +138,13 @@ func RemoveNodes(l *manage.LayoutStatus, nodes []string, lost bool) (*Request, e
 		warning = "this removes nodes " + strings.Join(names, ", ") + " with all their backends"
 	}
 	if lost {
-		return &Request{manage.LayoutChange{LostNodes: ids}, warning + ", and accepts the loss of writes that no other node has, and of objects with too few shards"}, nil
+		return &Request{LayoutChange{LostNodes: ids}, warning + ", and accepts the loss of writes that no other node has, and of objects with too few shards"}, nil
 	}
-	return &Request{manage.LayoutChange{RemoveNodes: ids}, warning}, nil
+	return &Request{LayoutChange{RemoveNodes: ids}, warning}, nil
 }
 
 // AddBackend returns the request that adds a backend to a node of the layout.
-func AddBackend(l *manage.LayoutStatus, node string, disk Disk) (*Request, error) {
+func AddBackend(l *LayoutStatus, node string, disk Disk) (*Request, error) {
 	n, err := FindNode(l, node)
 	if err != nil {
 		return nil, err
@@ -153,11 +152,11 @@ func AddBackend(l *manage.LayoutStatus, node string, disk Disk) (*Request, error
 	if disk.Group == 0 && !l.Automatic {
 		return nil, foci.Errorf(foci.Invalid, "the group is missing: give the group that the backend joins")
 	}
-	return &Request{LayoutChange: manage.LayoutChange{AddBackends: disk.on(n.ID)}}, nil
+	return &Request{LayoutChange: LayoutChange{AddBackends: disk.on(n.ID)}}, nil
 }
 
 // RemoveBackend returns the request that removes a backend, given by a prefix of its ID.
-func RemoveBackend(l *manage.LayoutStatus, backend string) (*Request, error) {
+func RemoveBackend(l *LayoutStatus, backend string) (*Request, error) {
 	b, err := FindBackend(l, backend)
 	if err != nil {
 		return nil, err
@@ -166,5 +165,5 @@ func RemoveBackend(l *manage.LayoutStatus, backend string) (*Request, error) {
 	if b.Disk == b.ID {
 		warning = fmt.Sprintf("this removes disk %s of node %s, with all backends in its directory", b.ID.Short(), b.Name)
 	}
-	return &Request{manage.LayoutChange{Remove: []foci.BackendID{b.ID}}, warning}, nil
+	return &Request{LayoutChange{Remove: []foci.BackendID{b.ID}}, warning}, nil
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -18,7 +18,7 @@ const defaultReplicas = 3
 
 // SpaceAdvice explains why a coded bucket takes more space than three replicas would, and how to lower its minimum size. The results
 // are empty if the bucket takes less space, if a conversion may still change the figures, or if the size cannot be lowered.
-func SpaceAdvice(b *client.Bucket, r *manage.Redundancy) (why, remedy string) {
+func SpaceAdvice(b *client.Bucket, r *bucketlayout.Redundancy) (why, remedy string) {
 	e := b.Erasure
 	if e == nil || e.State != string(erasure.Coding) || e.MinSize <= record.MinCodable || b.FileSystem {
 		return "", ""
@@ -39,7 +39,7 @@ func SpaceAdvice(b *client.Bucket, r *manage.Redundancy) (why, remedy string) {
 // SmallObjects says how much space the full copies of small objects take, if that is at least a tenth of the size of
 // all buckets on disk. It counts only the buckets whose minimum size can be lowered, and names the command for the
 // bucket that wastes the most.
-func SmallObjects(l *layout.Snapshot, buckets map[string]manage.Redundancy) string {
+func SmallObjects(l *layout.Snapshot, buckets map[string]bucketlayout.Redundancy) string {
 	var used, wasted, most float64
 	var worst string
 	for _, name := range slices.Sorted(maps.Keys(buckets)) {
@@ -63,7 +63,7 @@ func SmallObjects(l *layout.Snapshot, buckets map[string]manage.Redundancy) stri
 
 // ManyReplicas names a bucket that has many replicas because a wide default code has raised the default number of
 // replicas. A Go program's first write creates such a bucket. The result is empty if there is none.
-func ManyReplicas(l *layout.Snapshot, buckets map[string]manage.Redundancy) string {
+func ManyReplicas(l *layout.Snapshot, buckets map[string]bucketlayout.Redundancy) string {
 	p, replicas := l.DefaultErasure, len(l.GroupsOf(""))
 	if p == nil || !p.Code.IsWide() || replicas <= defaultReplicas {
 		return ""
@@ -77,6 +77,6 @@ func ManyReplicas(l *layout.Snapshot, buckets map[string]manage.Redundancy) stri
 }
 
 // isSteady reports whether a bucket's figures are complete, and no conversion is changing them.
-func isSteady(r *manage.Redundancy) bool {
+func isSteady(r *bucketlayout.Redundancy) bool {
 	return !r.Scanning && r.WaitingBytes == 0 && r.UnavailableBackends == 0
 }

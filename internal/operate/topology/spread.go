@@ -7,10 +7,9 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/spread"
-	"github.com/foci-store/foci/internal/manage"
 )
 
 // NodeMove moves the disks that a node has in one group to another group.
@@ -60,7 +59,7 @@ func PlanSpread(l *layout.Snapshot, places layout.Places) []NodeMove {
 }
 
 // CheckSpreadable fails unless every storage node works and reports its machine.
-func CheckSpreadable(l *layout.Snapshot, nodes []inspect.NodeStatus) error {
+func CheckSpreadable(l *layout.Snapshot, nodes []peer.NodeStatus) error {
 	for i := range nodes {
 		n := &nodes[i]
 		switch state := NodeState(n); {
@@ -98,8 +97,8 @@ func CheckOrder(moves []NodeMove) error {
 }
 
 // SpreadRequest returns the layout change that begins the moves that need not wait. The nodes do the rest; see [layout.Reservation].
-func SpreadRequest(l *layout.Snapshot, nodes []inspect.NodeStatus, moves []NodeMove) (*Request, error) {
-	q := &Request{LayoutChange: manage.LayoutChange{IfEpoch: l.Epoch}}
+func SpreadRequest(l *layout.Snapshot, nodes []peer.NodeStatus, moves []NodeMove) (*Request, error) {
+	q := &Request{LayoutChange: LayoutChange{IfEpoch: l.Epoch}}
 	for _, m := range moves {
 		if m.Later {
 			continue
@@ -111,14 +110,14 @@ func SpreadRequest(l *layout.Snapshot, nodes []inspect.NodeStatus, moves []NodeM
 				return nil, err
 			}
 			q.Remove = append(q.Remove, id)
-			q.AddBackends = append(q.AddBackends, manage.NewBackend{Node: r.Node, Group: r.Group, Dir: r.Dir, Weight: r.Weight})
+			q.AddBackends = append(q.AddBackends, NewBackend{Node: r.Node, Group: r.Group, Dir: r.Dir, Weight: r.Weight})
 		}
 	}
 	return q, nil
 }
 
 // configuredDir returns the absolute directory that a node's configuration gives a backend, or "".
-func configuredDir(nodes []inspect.NodeStatus, id foci.BackendID) string {
+func configuredDir(nodes []peer.NodeStatus, id foci.BackendID) string {
 	for _, n := range nodes {
 		if n.Node == nil {
 			continue

@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // Snapshot returns the complete layout that a status describes.
-func Snapshot(l *manage.LayoutStatus) (*layout.Snapshot, error) {
+func Snapshot(l *LayoutStatus) (*layout.Snapshot, error) {
 	parsed, err := layout.Parse(l.Text)
 	if err != nil {
 		return nil, err
@@ -22,14 +21,14 @@ func Snapshot(l *manage.LayoutStatus) (*layout.Snapshot, error) {
 
 // BackendStatus combines a backend's layout entry with its node's report.
 type BackendStatus struct {
-	manage.LayoutBackend
+	LayoutBackend
 	State  string                `json:"state"`
 	Report *report.BackendReport `json:"report,omitempty"` // nil if the node is down or does not serve the backend
 }
 
 // BackendStatusOf returns the state of a backend, given the reports of the nodes.
-func BackendStatusOf(b *manage.LayoutBackend, l *manage.LayoutStatus, nodes []inspect.NodeStatus) BackendStatus {
-	if b.Healing == manage.BackendVacant {
+func BackendStatusOf(b *LayoutBackend, l *LayoutStatus, nodes []peer.NodeStatus) BackendStatus {
+	if b.Healing == BackendVacant {
 		return vacantStatusOf(b, nodes)
 	}
 	s := BackendStatus{LayoutBackend: *b, State: "down"}
@@ -53,8 +52,8 @@ func BackendStatusOf(b *manage.LayoutBackend, l *manage.LayoutStatus, nodes []in
 }
 
 // vacantStatusOf returns the state of a vacant backend. The result has no report, because the backend stores nothing.
-func vacantStatusOf(b *manage.LayoutBackend, nodes []inspect.NodeStatus) BackendStatus {
-	s := BackendStatus{LayoutBackend: *b, State: manage.BackendVacant}
+func vacantStatusOf(b *LayoutBackend, nodes []peer.NodeStatus) BackendStatus {
+	s := BackendStatus{LayoutBackend: *b, State: BackendVacant}
 	for i := range nodes {
 		for j := range nodes[i].Vacant {
 			if r := &nodes[i].Vacant[j]; r.ID == b.ID {
@@ -83,7 +82,7 @@ func worseState(state string, b *report.BackendReport) string {
 const diskHung = "disk hung"
 
 // KeeperState returns "down", "leader", "joining" or "up".
-func KeeperState(k *manage.KeeperStatus) string {
+func KeeperState(k *KeeperStatus) string {
 	switch {
 	case !k.Up:
 		return "down"
@@ -105,7 +104,7 @@ func MoveState(m *report.MoveReport) string {
 
 // NodeState returns the most severe state of a node: "down", "not voting", "disk hung", "not ready",
 // "read only", "filling", "rebuilding" or "up".
-func NodeState(n *inspect.NodeStatus) string {
+func NodeState(n *peer.NodeStatus) string {
 	s := n.Node
 	switch {
 	case s == nil:
@@ -154,7 +153,7 @@ func BackendProblems(b *report.BackendReport) (problems []string) {
 }
 
 // CheckKeepers returns an error unless a majority of the keepers is up.
-func CheckKeepers(l *manage.LayoutStatus) error {
+func CheckKeepers(l *LayoutStatus) error {
 	up := 0
 	for _, k := range l.Keepers {
 		if k.Up {

@@ -7,10 +7,9 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -18,8 +17,8 @@ import (
 // has lost its data reports itself as ready once its refill is in the layout.
 type ClusterState struct {
 	Layout  *layout.Snapshot
-	Nodes   []inspect.NodeStatus // Nodes has the reports. A node without a report counts as down.
-	Keepers []manage.KeeperStatus
+	Nodes   []peer.NodeStatus // Nodes has the reports. A node without a report counts as down.
+	Keepers []KeeperStatus
 }
 
 // StopVerdict says whether some nodes can be stopped together.
@@ -309,7 +308,7 @@ func (c *stopCheck) isAlwaysNeeded(p layout.Placement) bool {
 
 // stopsKeyHolder reports whether a stopping node runs and has all master keys.
 func (c *stopCheck) stopsKeyHolder() bool {
-	return slices.ContainsFunc(c.Nodes, func(n inspect.NodeStatus) bool {
+	return slices.ContainsFunc(c.Nodes, func(n peer.NodeStatus) bool {
 		return n.Node != nil && n.Node.KeyError == "" && slices.Contains(c.stopped, n.ID)
 	})
 }
@@ -378,7 +377,7 @@ func (c *stopCheck) waitFor(condition string) {
 // checkKeepers refuses a stop if the keepers would lose their majority and waiting would avoid that loss. An
 // unavoidable loss is only a warning, because reads and writes need no keepers.
 func (c *stopCheck) checkKeepers() {
-	started := slices.ContainsFunc(c.Keepers, func(k manage.KeeperStatus) bool { return k.Joined })
+	started := slices.ContainsFunc(c.Keepers, func(k KeeperStatus) bool { return k.Joined })
 	keepers := "the keepers"
 	if c.Layout.IsAutomatic() {
 		keepers = "the voting nodes"

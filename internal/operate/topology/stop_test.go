@@ -7,10 +7,9 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -34,10 +33,10 @@ func healthyCluster(t *testing.T, groups string) *fixture {
 	plan.DefaultGroups = plan.Groups()[:min(3, len(plan.Groups()))]
 	f.adopt(layout.Init(plan, rand.Reader))
 	for _, b := range f.Layout.Backends {
-		f.Nodes = append(f.Nodes, inspect.NodeStatus{ID: b.Node, Node: &report.NodeReport{Backends: []report.BackendReport{{ID: b.ID}}}})
+		f.Nodes = append(f.Nodes, peer.NodeStatus{ID: b.Node, Node: &report.NodeReport{Backends: []report.BackendReport{{ID: b.ID}}}})
 	}
 	for _, id := range f.Layout.KeeperIDs() {
-		f.Keepers = append(f.Keepers, manage.KeeperStatus{ID: id, Up: true, Joined: true})
+		f.Keepers = append(f.Keepers, KeeperStatus{ID: id, Up: true, Joined: true})
 	}
 	return f
 }

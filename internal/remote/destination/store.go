@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -204,7 +203,7 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 
 // LockedOut returns the destinations whose secret cannot be decrypted, because no responding node is known to have the
 // necessary cluster key.
-func (s *Store) LockedOut(ctx context.Context, nodes []inspect.NodeStatus) (names []string, err error) {
+func (s *Store) LockedOut(ctx context.Context, nodes []peer.NodeStatus) (names []string, err error) {
 	lost, err := sealing.LostKeys(ctx, s.session, nodes)
 	if err != nil || len(lost) == 0 {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -51,7 +51,7 @@ func Recover(ctx context.Context, s *client.Session, old []auth.Key) (isFound bo
 		return false, err
 	}
 	var sealing [][]byte
-	for n := range inspect.NodeStates(ctx, s.Client()) {
+	for n := range peer.NodeStates(ctx, s.Client()) {
 		if n.Node != nil && len(n.Node.SealingKeys) > 0 {
 			sealing = n.Node.SealingKeys
 			break

@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/table"
@@ -100,7 +100,7 @@ func publicKey(ctx context.Context, s *client.Session, resealedBy time.Time) ([]
 		return nil, err
 	}
 	var sealing [][]byte
-	for n := range inspect.NodeStates(ctx, s.Client()) {
+	for n := range peer.NodeStates(ctx, s.Client()) {
 		if n.Node == nil || len(n.Node.SealingKeys) == 0 {
 			continue
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -73,15 +73,15 @@ func (l Lost) Seals(s Secret) bool { return l[string(s.Gateway)] }
 
 // LostKeys returns the gateway keys that cannot be decrypted, because no responding node is known to have the necessary
 // cluster key.
-func LostKeys(ctx context.Context, s *client.Session, nodes []inspect.NodeStatus) (Lost, error) {
-	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n inspect.NodeStatus) bool { return n.Node == nil })
+func LostKeys(ctx context.Context, s *client.Session, nodes []peer.NodeStatus) (Lost, error) {
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n peer.NodeStatus) bool { return n.Node == nil })
 	r, version, err := readGatewayKeys(ctx, s)
 	if err != nil || version.IsZero() || len(nodes) == 0 {
 		return nil, err
 	}
 	lost := Lost{}
 	for i, k := range r.all() {
-		if !slices.ContainsFunc(nodes, func(n inspect.NodeStatus) bool { return k.mayOpenOn(n.Node) }) {
+		if !slices.ContainsFunc(nodes, func(n peer.NodeStatus) bool { return k.mayOpenOn(n.Node) }) {
 			lost[string(k.Public)], lost[""] = true, lost[""] || i == 0
 		}
 	}

@@ -1,9 +1,9 @@
 package access
 
 import (
-	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // aclAllows reports whether the ACL of the bucket or of the object grants an access.

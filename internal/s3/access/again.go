@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3op"
 )
 
 // maxCondition limits a value of [Checker.Conditions], in bytes.

@@ -1,9 +1,9 @@
 package access
 
 import (
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/iam"
-	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // MayReadCapacity reports whether the client may read the request's key through a grant of its own. The capacity of a

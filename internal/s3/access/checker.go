@@ -21,9 +21,9 @@ import (
 	"net/http"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/buckets/upload"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/upload"
 )
 
 // Uploads looks up multipart uploads. A policy can test the headers of the request that created an upload.

@@ -12,13 +12,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foci-store/foci/internal/buckets/objmeta"
+	"github.com/foci-store/foci/internal/buckets/upload"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/iam"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/ssec"
-	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
+	"github.com/foci-store/foci/internal/s3proto/ssec"
 )
 
 // value returns the value of a condition key of the basic dialect.

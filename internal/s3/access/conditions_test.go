@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/s3/request"
 )
 

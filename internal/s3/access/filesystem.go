@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/iam"
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // The objects of a file system hold the content of all its files. A client that can read those objects bypasses every

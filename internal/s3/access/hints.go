@@ -3,8 +3,8 @@ package access
 import (
 	"context"
 
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // Hints returns the prefixes and names that the client's policies and a bucket's policy mention. Authorize a request for a

@@ -3,8 +3,8 @@ package access
 import (
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/iam"
-	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // linkAllows reports whether an access is the download that the request's link was signed for.

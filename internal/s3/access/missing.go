@@ -4,9 +4,9 @@ import (
 	"net/url"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/objmeta"
-	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/s3proto/s3op"
 )
 
 // MayLearnOfAbsence fails with AccessDenied unless a read may report that a key does not exist. As in AWS, the client

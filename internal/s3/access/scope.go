@@ -3,8 +3,8 @@ package access
 import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/iam"
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // checkScope fails if an access is outside the scope of the credentials. The scope consists of a named key's own rights

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // VisiblePatterns returns patterns that match every [Visible] bucket with the given prefix. A pattern is a name, or a

@@ -13,13 +13,13 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
+	"github.com/foci-store/foci/internal/buckets/restoring"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/restoring"
-	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/sse"
+	"github.com/foci-store/foci/internal/s3proto/checksum"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 func (c cluster) deliver(ctx context.Context, b *batch) error {

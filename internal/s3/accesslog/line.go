@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3op"
 )
 
 // Limits on the strings that the client supplies, in bytes before escaping. Longer texts are cut.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // lineFormat matches the 26 fields of a line in printable ASCII. It captures the key.

@@ -14,13 +14,13 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/ttlcache"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/ttlcache"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 	"unicode"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
 // Setting says where the access logs of a bucket go.

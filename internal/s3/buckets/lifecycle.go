@@ -2,8 +2,8 @@ package buckets
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // Foci has no lifecycle transitions. It reports the default minimum object size for transitions, and accepts no other

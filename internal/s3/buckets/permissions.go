@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"net/http"
 
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/iam"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // PutPolicy handles PutBucketPolicy.

@@ -3,7 +3,7 @@ package buckets
 import (
 	"net/http"
 
-	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/s3/request"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // PutVersioning handles PutBucketVersioning. The state is a part of the layout, so the request

@@ -1,7 +1,7 @@
 package buckets
 
 import (
-	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 )
 
 // PutWebsite handles PutBucketWebsite.

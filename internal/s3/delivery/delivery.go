@@ -12,9 +12,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/accesslog"
-	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // Delivery is a notification rule or an access log.

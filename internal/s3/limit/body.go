@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 var errEvicted = s3err.RequestTimeout.With("The body arrived too slowly while other uploads were waiting. Send it again, with fewer uploads at a time.")

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 const mib = 1 << 20

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/core/rate"
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // ErrRateLimited is the cause of every SlowDown that a [Rule] causes.

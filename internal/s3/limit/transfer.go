@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/base/memory"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/rate"
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // A transfer under a limit on bytes per second uses the first of these options that applies. An account's debt is the

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // This file decides between 403 and 404 for a read of a missing key. As in AWS, the status depends on the right to list

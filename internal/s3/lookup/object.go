@@ -6,11 +6,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/filesys/fsexport"
-	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/sse"
-	"github.com/foci-store/foci/internal/s3/ssec"
+	"github.com/foci-store/foci/internal/s3proto/ssec"
 )
 
 // Object is an open version of a stored object, or a file of an export. It must be closed.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/buckets/upload"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 func TestDeletionOrder(t *testing.T) {

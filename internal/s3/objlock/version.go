@@ -5,11 +5,11 @@ import (
 	"net/http"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/s3/access"
-	"github.com/foci-store/foci/internal/s3/objmeta"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // lockedVersion returns the ID of the version whose lock the request reads or changes. An empty

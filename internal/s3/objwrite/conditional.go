@@ -5,8 +5,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/objmeta"
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // Precondition checks a write's precondition against the current version. Both arguments are nil if

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/lookup"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // Resolve decides whether the plus signs in x-amz-copy-source are spaces, as in AWS, or literal, as some clients

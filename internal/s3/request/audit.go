@@ -4,10 +4,10 @@ import (
 	"net/http"
 
 	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3op"
 )
 
 // Proven is an authenticated identity that has no rights, and therefore no client.

@@ -3,7 +3,7 @@ package request
 import (
 	"testing"
 
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // The request of an expired key has an access key, but no client.

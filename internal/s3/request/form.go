@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/objmeta"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/buckets/objmeta"
+	"github.com/foci-store/foci/internal/s3proto/checksum"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // maxForm and maxFields limit the total size and the number of a form's fields, excluding the file.

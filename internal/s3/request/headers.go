@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // The headers that name the source of a copy and the tags of a new object.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // MaxKeys is the largest number of entries in one page of a listing.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // Origin describes the client's end of a request, which may have passed through reverse proxies.

@@ -5,10 +5,10 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3op"
-	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/s3proto/checksum"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3op"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 )
 
 // Route finds the operation. From then on, the headers of r.HTTP include the x-amz-* parameters of a

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 const versionSeparator = "?versionId="

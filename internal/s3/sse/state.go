@@ -5,9 +5,9 @@ package sse
 
 import (
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/ssec"
+	"github.com/foci-store/foci/internal/s3proto/ssec"
 )
 
 // State is the encryption state of one request.

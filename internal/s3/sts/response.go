@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 const namespace = "https://sts.amazonaws.com/doc/" + apiVersion + "/"

@@ -12,10 +12,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/catalog"
 )
 
 // Limit holds the rates that each gateway allows. A rate of zero is unlimited.

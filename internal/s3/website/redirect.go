@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/internal/base/sitehost"
-	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
 // redirect sends a redirect without a body.

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/server/credential"
@@ -142,8 +142,8 @@ func (n *Node) join(ctx context.Context) error {
 // requestJoin asks the cluster to add the node to layout l.
 func (n *Node) requestJoin(ctx context.Context, l *layout.Snapshot, group foci.Group) error {
 	id := n.served.ID()
-	change := &manage.LayoutChange{
-		AddNodes: []manage.NewNode{{ID: id, Name: n.config.Name, Addrs: n.served.Status().Addrs}},
+	change := &topology.LayoutChange{
+		AddNodes: []topology.NewNode{{ID: id, Name: n.config.Name, Addrs: n.served.Status().Addrs}},
 		IfEpoch:  l.Epoch, Why: "node " + n.config.Name + " adds itself",
 	}
 	for disk := 1; disk <= n.disks; disk++ {
@@ -157,18 +157,18 @@ func (n *Node) requestJoin(ctx context.Context, l *layout.Snapshot, group foci.G
 
 // changeAsAdmin requests a layout change as an administrator. It does not use the node's own connections, because a
 // cluster with object lock accepts a new node only from an administrator.
-func (n *Node) changeAsAdmin(ctx context.Context, l *layout.Layout, change *manage.LayoutChange) error {
+func (n *Node) changeAsAdmin(ctx context.Context, l *layout.Layout, change *topology.LayoutChange) error {
 	cl, err := n.dial(ctx, l.Nodes[0].Addrs[0].Remote().String())
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	_, err = manage.ChangeLayout(ctx, cl, change)
+	_, err = topology.ChangeLayout(ctx, cl, change)
 	return err
 }
 
-func (n *Node) newBackend(disk int, group foci.Group) manage.NewBackend {
-	return manage.NewBackend{Node: n.served.ID(), Group: group, Dir: backendDir(disk), Limit: n.limit.bytes}
+func (n *Node) newBackend(disk int, group foci.Group) topology.NewBackend {
+	return topology.NewBackend{Node: n.served.ID(), Group: group, Dir: backendDir(disk), Limit: n.limit.bytes}
 }
 
 // addDisks gives a backend to each disk that has never had one.
@@ -178,7 +178,7 @@ func (n *Node) addDisks(ctx context.Context) error {
 	if n.disks > max(n.vol.state().Disks, 1) && slices.ContainsFunc(l.Reservations(), func(r layout.Reservation) bool { return r.Node == id }) {
 		return waiting("the node is moving to another group")
 	}
-	change := &manage.LayoutChange{IfEpoch: l.Epoch, Why: "node " + n.config.Name + " adds its new disks"}
+	change := &topology.LayoutChange{IfEpoch: l.Epoch, Why: "node " + n.config.Name + " adds its new disks"}
 	for disk := max(n.vol.state().Disks, 1) + 1; disk <= n.disks && len(own) > 0; disk++ {
 		if !slices.ContainsFunc(own, func(b layout.Backend) bool { return strings.HasPrefix(b.Dir, diskPrefix(disk)) }) {
 			change.AddBackends = append(change.AddBackends, n.newBackend(disk, topology.GroupOfNewDisk(l.Layout, own)))
@@ -190,7 +190,7 @@ func (n *Node) addDisks(ctx context.Context) error {
 	if len(change.AddBackends) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 		defer cancel()
-		if _, err := manage.ChangeLayout(ctx, client.Hosted(n.served.Peer()), change); err != nil {
+		if _, err := topology.ChangeLayout(ctx, client.Hosted(n.served.Peer()), change); err != nil {
 			return err
 		}
 		n.log.Info("the node has added its new disks to the layout", "disks", len(change.AddBackends))
@@ -210,8 +210,8 @@ func (n *Node) widen(ctx context.Context) error {
 		}
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 		defer cancel()
-		o := manage.GroupOptions{Why: "node " + n.config.Name + " adds a replica"}
-		if _, err := manage.ChangeGroups(ctx, client.Hosted(n.served.Peer()), "", target, o); err != nil {
+		o := bucketlayout.GroupOptions{Why: "node " + n.config.Name + " adds a replica"}
+		if _, err := bucketlayout.ChangeGroups(ctx, client.Hosted(n.served.Peer()), "", target, o); err != nil {
 			return err
 		}
 		n.log.Info("the default groups are growing; foci layout groups shows the progress", "groups", layout.GroupList(target))
@@ -221,19 +221,19 @@ func (n *Node) widen(ctx context.Context) error {
 
 // shrink requests a change that may take space away. Its error names the command with which an administrator can confirm
 // a lower redundancy. A cluster that has always been manual needs no such confirmation.
-func (n *Node) shrink(ctx context.Context, change *manage.LayoutChange, command string) error {
+func (n *Node) shrink(ctx context.Context, change *topology.LayoutChange, command string) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	cl := client.Hosted(n.served.Peer())
 	// The change is planned first, because a refused change would add a line to the audit log at each attempt.
-	plan, err := manage.PlanLayout(ctx, cl, change)
+	plan, err := topology.PlanLayout(ctx, cl, change)
 	if err != nil {
 		return err
 	}
 	if plan.Impact != nil && plan.Impact.LowersRedundancy && wasPlanned(n.served.Layout().Backends) {
 		return foci.Errorf(foci.Denied, "the cluster would survive fewer failures; to accept that, run %s", command)
 	}
-	_, err = manage.ChangeLayout(ctx, cl, change)
+	_, err = topology.ChangeLayout(ctx, cl, change)
 	return err
 }
 

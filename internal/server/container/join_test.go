@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -34,10 +34,10 @@ func TestVacantDiskGetsNoSecondBackend(t *testing.T) {
 		})
 
 		must(t, c.Stop(3))
-		_, err := manage.SetHealing(t.Context(), admin, manage.HealingChange{NodeDelay: new(layout.MinHealingDelay), Margin: new(1)})
+		_, err := topology.SetHealing(t.Context(), admin, topology.HealingChange{NodeDelay: new(layout.MinHealingDelay), Margin: new(1)})
 		must(t, err)
 		testwait.True(t, 2*time.Minute, "the node is vacated", func() bool { return c.Nodes[1].Layout().IsVacated(id) })
-		_, err = manage.SetHealing(t.Context(), admin, manage.HealingChange{Enabled: new(false)})
+		_, err = topology.SetHealing(t.Context(), admin, topology.HealingChange{Enabled: new(false)})
 		must(t, err)
 		must(t, c.Start(3))
 		testwait.True(t, 2*time.Minute, "the node has the layout", func() bool { return c.Nodes[3].Layout().IsVacated(id) })

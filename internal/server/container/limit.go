@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // diskLimit is the configured limit of each of a node's disks.
@@ -48,7 +48,7 @@ func (n *Node) applyLimit(ctx context.Context) {
 
 func (n *Node) requestLimit(ctx context.Context) error {
 	l := n.served.Layout()
-	change := &manage.LayoutChange{Limits: map[foci.BackendID]int64{}, Why: "node " + n.config.Name + " applies " + n.limit.setting}
+	change := &topology.LayoutChange{Limits: map[foci.BackendID]int64{}, Why: "node " + n.config.Name + " applies " + n.limit.setting}
 	for _, b := range l.DisksOf(n.served.ID()) {
 		if err := n.limit.check(b.Disk.IsZero()); err != nil {
 			return err

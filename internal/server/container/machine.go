@@ -12,9 +12,9 @@ import (
 	"github.com/foci-store/foci/internal/cluster/capacity"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/startup"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/server/credential"
@@ -203,12 +203,12 @@ func (n *Node) Check(served *node.Node) error {
 
 // newDisks returns the disks that the node has yet to add to a layout. The entries name no directory, because
 // paths can change.
-func (m *machine) newDisks(l *layout.Layout) []manage.NewBackend {
+func (m *machine) newDisks(l *layout.Layout) []topology.NewBackend {
 	added := slices.DeleteFunc(l.DisksOf(m.plan.Node), func(b layout.Backend) bool {
 		_, isKnown := m.plan.Disks[b.ID]
 		return isKnown || b.IsExtra()
 	})
-	return slices.Repeat([]manage.NewBackend{{Node: m.plan.Node, Limit: m.limit.bytes}}, max(0, len(m.plan.Fresh)-len(added)))
+	return slices.Repeat([]topology.NewBackend{{Node: m.plan.Node, Limit: m.limit.bytes}}, max(0, len(m.plan.Fresh)-len(added)))
 }
 
 // updateLayout records the addresses that --addr has given the node, so that the disks can restore them. It also removes the
@@ -233,6 +233,6 @@ func (m *machine) updateLayout(ctx context.Context) {
 		if len(lost) == 0 {
 			return nil
 		}
-		return m.shrink(ctx, &manage.LayoutChange{Remove: lost, Why: "node " + m.config.Name + " has been replaced by a machine with fewer disks"}, "foci backend remove")
+		return m.shrink(ctx, &topology.LayoutChange{Remove: lost, Why: "node " + m.config.Name + " has been replaced by a machine with fewer disks"}, "foci backend remove")
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/server/settings"
@@ -121,7 +120,7 @@ func (p *Pod) checkMachines(ctx context.Context, l *layout.Snapshot) error {
 	if l.IsAutomatic() {
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 		defer cancel()
-		h, err := manage.Healing(ctx, client.Hosted(p.served.Peer()))
+		h, err := topology.Healing(ctx, client.Hosted(p.served.Peer()))
 		found = append(found, doctor.Planned(l, nil, err == nil && h.Placement != nil && h.Placement.Final)...)
 	}
 	var errs []error

@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // Drain returns when the pod may stop. A pod may stop at once, except in two cases. One is that the cluster cannot
@@ -143,7 +143,7 @@ func (p *Pod) leave(ctx context.Context, replicas int) error {
 		return waiting("the node's data is moving to the remaining pods; foci layout show reports the progress")
 	}
 	// One change removes all surplus nodes, so that no data moves to a node that is about to leave.
-	change := &manage.LayoutChange{IfEpoch: l.Epoch, Why: fmt.Sprintf("replicas was lowered to %d", replicas)}
+	change := &topology.LayoutChange{IfEpoch: l.Epoch, Why: fmt.Sprintf("replicas was lowered to %d", replicas)}
 	command := "foci node remove"
 	for _, n := range p.spec.surplus(l.Layout, replicas) {
 		change.RemoveNodes = append(change.RemoveNodes, n.ID)

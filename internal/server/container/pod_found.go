@@ -9,9 +9,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/operate/topology"
-	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/server/kubeapi"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -145,7 +144,7 @@ func (p *Pod) plan(ctx context.Context, founders map[string]founder) (*layout.Pl
 	if len(missing) > 0 {
 		return nil, waiting("a new cluster needs every pod to start with empty volumes; waiting for " + strings.Join(missing, ", "))
 	}
-	if p.spec.Placement == manage.PlacementAutomatic || p.spec.Placement == "" && p.spec.Groups == 0 && !p.configuresGroup() {
+	if p.spec.Placement == topology.PlacementAutomatic || p.spec.Placement == "" && p.spec.Groups == 0 && !p.configuresGroup() {
 		p.makeAutomatic(plan, places)
 		return plan, nil
 	}

@@ -8,8 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/inspect"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/server/kubeapi"
@@ -122,17 +121,17 @@ func allDeleted(pods []kubeapi.Pod, own string) bool {
 // stopVerdicts implements [hold.verdicts] with the reports of the running cluster.
 func (n *Node) stopVerdicts(ctx context.Context, others []string) (alone, together *topology.StopVerdict, err error) {
 	var state topology.ClusterState
-	if state.Nodes, err = inspect.Nodes(ctx, client.Hosted(n.served.Peer())); err != nil {
+	if state.Nodes, err = peer.Nodes(ctx, client.Hosted(n.served.Peer())); err != nil {
 		return nil, nil, err
 	}
 	own, err := n.ownReport()
 	if err != nil {
 		return nil, nil, err
 	}
-	state.Nodes = slices.DeleteFunc(state.Nodes, func(s inspect.NodeStatus) bool { return s.ID == own.ID })
-	state.Nodes = append(state.Nodes, inspect.NodeStatus{ID: own.ID, Up: true, Node: own})
+	state.Nodes = slices.DeleteFunc(state.Nodes, func(s peer.NodeStatus) bool { return s.ID == own.ID })
+	state.Nodes = append(state.Nodes, peer.NodeStatus{ID: own.ID, Up: true, Node: own})
 	for _, k := range n.served.Keepers(ctx) {
-		state.Keepers = append(state.Keepers, manage.KeeperStatus{ID: k.Node, Up: k.Up, Joined: k.Joined})
+		state.Keepers = append(state.Keepers, topology.KeeperStatus{ID: k.Node, Up: k.Up, Joined: k.Joined})
 	}
 	state.Layout = n.served.Layout()
 	stopping := []foci.NodeID{own.ID}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/node/identity"
-	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/server/kubeapi"
 	"github.com/foci-store/foci/internal/storage/vfs"

@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -97,7 +97,7 @@ func parsePodSpec(text string) (*podSpec, error) {
 		return nil, foci.Errorf(foci.Invalid, "%d disks: want 1 to %d", s.Disks, MaxDisks)
 	case s.HoldSeconds < 0:
 		return nil, foci.Errorf(foci.Invalid, "holdSeconds is %d: want 0 or more", s.HoldSeconds)
-	case s.Placement != "" && s.Placement != manage.PlacementAutomatic && s.Placement != manage.PlacementManual:
+	case s.Placement != "" && s.Placement != topology.PlacementAutomatic && s.Placement != topology.PlacementManual:
 		return nil, foci.Errorf(foci.Invalid, "placement %q: want automatic or manual", foci.Clip(s.Placement))
 	case s.copies() < 1 || s.copies() > foci.MaxGroups:
 		return nil, foci.Errorf(foci.Invalid, "%d groups or zones: want 1 to %d", s.copies(), foci.MaxGroups)
@@ -111,7 +111,7 @@ func (s *podSpec) copies() int { return cmp.Or(len(s.Zones), s.Groups, usualRepl
 // checkValues returns an error if the values ask a running cluster for a change that needs a preview and a confirmation.
 func (s *podSpec) checkValues(l *layout.Layout) error {
 	switch {
-	case s.Placement != "" && l.IsAutomatic() != (s.Placement == manage.PlacementAutomatic):
+	case s.Placement != "" && l.IsAutomatic() != (s.Placement == topology.PlacementAutomatic):
 		return fmt.Errorf("the value placement is %[1]s, but the pods never switch a running cluster: run foci layout placement %[1]s, or change the value", s.Placement)
 	case l.IsAutomatic() && len(s.Zones) == 0 && s.Groups != 0 && s.Groups != l.Automatic.Replicas:
 		return fmt.Errorf("the value groups is %[1]d, but the automatic cluster is set to %[2]s: run foci layout replicas %[1]d, or set the value to 0",

@@ -16,7 +16,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/server/kubeapi"
 )
 
@@ -120,7 +120,7 @@ func (p oldPod) prepare(ctx context.Context, out io.Writer) error {
 
 // suspendHealing keeps the old keepers from rebuilding the data of the first new pod, which they see as down.
 func (p oldPod) suspendHealing(ctx context.Context, out io.Writer) error {
-	states, err := runJSON[manage.HealingStatus](ctx, p, "healing")
+	states, err := runJSON[topology.HealingStatus](ctx, p, "healing")
 	if foci.KindOf(err) == foci.Invalid { // Releases before 0.6.0 do not heal.
 		return nil
 	}
@@ -128,11 +128,11 @@ func (p oldPod) suspendHealing(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	// A new maintenance would replace a longer one that an administrator has started.
-	isEnough := func(m manage.Maintenance) bool { return m.Node == "" && m.Remaining >= upgradeMaintenance }
+	isEnough := func(m topology.Maintenance) bool { return m.Node == "" && m.Remaining >= upgradeMaintenance }
 	if len(states) == 1 && (!states[0].Enabled || slices.ContainsFunc(states[0].Maintenance, isEnough)) {
 		return nil
 	}
-	if _, err := runJSON[manage.Maintenance](ctx, p, "maintenance", "start", "--for", upgradeMaintenance.String()); err != nil {
+	if _, err := runJSON[topology.Maintenance](ctx, p, "maintenance", "start", "--for", upgradeMaintenance.String()); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(out, "the cluster is in maintenance for %v\n", upgradeMaintenance)

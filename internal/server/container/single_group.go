@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
@@ -63,7 +62,7 @@ func (n *Node) allowGroup(ctx context.Context, l *layout.Layout, g foci.Group) e
 		return waiting("another node is still receiving its replica; foci layout placement reports the progress")
 	}
 	why := "node " + n.config.Name + " joins with " + envGroup
-	if err := n.changeAsAdmin(ctx, l, &manage.LayoutChange{Placement: manage.PlacementManual, IfEpoch: l.Epoch, Why: why}); err != nil {
+	if err := n.changeAsAdmin(ctx, l, &topology.LayoutChange{Placement: topology.PlacementManual, IfEpoch: l.Epoch, Why: why}); err != nil {
 		return err
 	}
 	n.log.Warn("the cluster has switched to manual placement, because " + envGroup + " is set; to switch back, run foci layout placement automatic")

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/startup"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 const (
@@ -65,7 +65,7 @@ func (s *starter) askOnce(ctx context.Context, p *startup.Plan, timeout time.Dur
 	defer cl.Close()
 	ctx, cancel = context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	status, err := manage.Layout(ctx, cl)
+	status, err := topology.Layout(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
@@ -75,8 +75,8 @@ func (s *starter) askOnce(ctx context.Context, p *startup.Plan, timeout time.Dur
 	}
 	a := &startup.Response{Layout: summarize(l)}
 	// NodeStates waits for nodes that are down, so call it only if this node could take a member's ID.
-	if slices.ContainsFunc(status.Nodes, func(n manage.LayoutNode) bool { return n.Name == p.Name || s.hasCopyOf(n.ID) }) {
-		for n := range inspect.NodeStates(ctx, cl) {
+	if slices.ContainsFunc(status.Nodes, func(n topology.LayoutNode) bool { return n.Name == p.Name || s.hasCopyOf(n.ID) }) {
+		for n := range peer.NodeStates(ctx, cl) {
 			if n.Up {
 				a.Running = append(a.Running, n.ID)
 			}

@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/startup"
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -112,7 +112,7 @@ func (m *machine) checkRemoval(ctx context.Context, cl *client.Client) error {
 		}
 	}
 	if change := m.removal(l); m.plan.Loss.Lowers && change != nil {
-		_, err := manage.PlanLayout(ctx, cl, change)
+		_, err := topology.PlanLayout(ctx, cl, change)
 		return err
 	}
 	return nil
@@ -123,7 +123,7 @@ func (m *machine) takeOverKeepers(ctx context.Context, cl *client.Client) error 
 	if m.plan.Loss.Machine.ID.IsZero() {
 		return nil
 	}
-	if _, err := manage.RecoverLayout(ctx, cl, m.plan.Node, false, survivalBy); foci.KindOf(err) != foci.Denied { // Denied means that the keepers work.
+	if _, err := topology.RecoverLayout(ctx, cl, m.plan.Node, false, survivalBy); foci.KindOf(err) != foci.Denied { // Denied means that the keepers work.
 		return err
 	}
 	return nil
@@ -137,14 +137,14 @@ func (m *machine) resumeHealing(ctx context.Context, cl *client.Client) error {
 	}
 	if !l.HealingPolicy().Enabled {
 		m.log.Warn("healing is turned on, because it removes the lost copy")
-		if _, err := manage.SetHealing(ctx, cl, manage.HealingChange{Enabled: new(true), Why: survivalBy}); err != nil {
+		if _, err := topology.SetHealing(ctx, cl, topology.HealingChange{Enabled: new(true), Why: survivalBy}); err != nil {
 			return err
 		}
 	}
 	if len(l.Maintenance) == 0 {
 		return nil
 	}
-	return manage.EndMaintenance(ctx, cl, manage.MaintenanceOptions{Why: survivalBy})
+	return topology.EndMaintenance(ctx, cl, topology.MaintenanceOptions{Why: survivalBy})
 }
 
 // addReplacements adds the blank directories, and waits until they serve.
@@ -166,7 +166,7 @@ func (m *machine) removeLost(ctx context.Context, cl *client.Client) (err error)
 	switch change := m.removal(m.served.Layout()); {
 	case change == nil:
 	case m.plan.Loss.Lowers:
-		_, err = manage.ChangeLayout(ctx, cl, change)
+		_, err = topology.ChangeLayout(ctx, cl, change)
 	default:
 		err = m.served.ReplaceLost(ctx, m.plan.Loss.Machine.ID, survivalBy)
 	}
@@ -174,8 +174,8 @@ func (m *machine) removeLost(ctx context.Context, cl *client.Client) (err error)
 }
 
 // removal returns the change that removes the lost hardware, or nil if the layout lists none of that hardware.
-func (m *machine) removal(l *layout.Snapshot) *manage.LayoutChange {
-	change := &manage.LayoutChange{AcceptLower: true, Why: survivalBy}
+func (m *machine) removal(l *layout.Snapshot) *topology.LayoutChange {
+	change := &topology.LayoutChange{AcceptLower: true, Why: survivalBy}
 	change.Remove = slices.DeleteFunc(slices.Clone(m.plan.Loss.Disks), func(id foci.BackendID) bool { return l.Backend(id) == nil })
 	if other := m.plan.Loss.Machine.ID; l.Node(other) != nil {
 		change.RemoveNodes = []foci.NodeID{other}
@@ -191,7 +191,7 @@ func (m *machine) awaitRemoval(ctx context.Context, cl *client.Client) error {
 		return nil
 	}
 	why := "the lost copy is being removed"
-	if h, err := manage.Healing(ctx, cl); err == nil && len(h.Waits) > 0 {
+	if h, err := topology.Healing(ctx, cl); err == nil && len(h.Waits) > 0 {
 		why = fmt.Sprint(why, ": ", h.Waits[0].Why)
 	}
 	return foci.Errorf(foci.NotReady, "%s", why)

@@ -71,7 +71,7 @@ func ClientSize(m *Module) []Finding {
 	if count <= maxClientTypes {
 		return nil
 	}
-	return []Finding{{File: "client", Msg: fmt.Sprintf("exports %d types, want at most %d: move the types that only Foci uses to internal/manage", count, maxClientTypes)}}
+	return []Finding{{File: "client", Msg: fmt.Sprintf("exports %d types, want at most %d: move the types that only Foci uses to internal/buckets or internal/operate", count, maxClientTypes)}}
 }
 
 // exports returns a function that loads a package from its export data.

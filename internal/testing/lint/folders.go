@@ -9,13 +9,14 @@ var folderOrder = [][]string{
 	{"internal/protocol"},
 	{"internal/core"},
 	{"internal/base"},
-	{"internal/storage", "internal/transport"},
+	{"internal/storage", "internal/transport", "internal/s3proto"},
 	{"internal/cluster"},
 	{"internal/migrate/layouts"},
 	{"client", "internal/node"},
-	{"internal/manage"},
 	{"internal/remote"},
+	{"internal/identity"},
 	{"internal/filesys"},
+	{"internal/buckets"},
 	{"internal/s3"},
 	// Two subfolders count as folders of their own, and their parents cannot import them. Package focifs
 	// is the public API of internal/filesys, and package metrics serves both nodes and mounts.

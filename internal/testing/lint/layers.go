@@ -30,6 +30,7 @@ var layers = []layer{
 	{"internal/base/memory", 4},
 	{"internal/base/errno", 1},
 	{"internal/base/wait", 1},
+	{"internal/base/ttlcache", 1},
 	{"internal/base", 2},
 
 	{"internal/core/schedule", 4},
@@ -91,7 +92,6 @@ var layers = []layer{
 	{"internal/cluster/serve", 13},
 	{"internal/cluster/status", 13},
 	{"internal/cluster/peer", 15},
-	{"internal/cluster/inspect", 15},
 	{"internal/cluster", 14},
 	{"internal/migrate/layouts", 13},
 
@@ -101,9 +101,11 @@ var layers = []layer{
 	{"client/otlp", 18},
 	{"client/focifs", 19},
 	{"client", 16},
-	{"internal/manage", 16},
 
 	{"internal/remote", 17},
+
+	{"internal/identity/account", 18},
+	{"internal/identity", 17},
 
 	{"internal/filesys/diskcache", 16},
 	{"internal/filesys/volume", 17},
@@ -111,18 +113,21 @@ var layers = []layer{
 	{"internal/filesys/fusecall", 17},
 	{"internal/filesys", 18},
 
-	{"internal/s3/s3err", 5},
-	{"internal/s3/md5batch", 3},
-	{"internal/s3/checksum", 4},
-	{"internal/s3/ttlcache", 1},
+	{"internal/s3proto/s3err", 5},
+	{"internal/s3proto/md5batch", 3},
+	{"internal/s3proto/checksum", 4},
 	{"internal/s3/livetrace", 1},
-	{"internal/s3/ssec", 6},
+	{"internal/s3proto/ssec", 6},
 	{"internal/s3/limit", 6},
-	{"internal/s3/s3op", 6},
-	{"internal/s3/sigv4", 7},
-	{"internal/s3/iam", 8},
-	{"internal/s3/s3xml", 9},
-	{"internal/s3/restoring", 17},
+	{"internal/s3proto/s3op", 6},
+	{"internal/s3proto/sigv4", 7},
+	{"internal/s3proto/iam", 8},
+	{"internal/s3proto/s3xml", 9},
+
+	{"internal/buckets/bucketlayout", 16},
+	{"internal/buckets/restoring", 17},
+	{"internal/buckets", 18},
+
 	{"internal/s3", 18},
 	{"internal/migrate/versions", 19},
 	{"internal/migrate/filesystems", 19},
@@ -133,9 +138,8 @@ var layers = []layer{
 	{"internal/backup/s3repo", 18},
 	{"internal/backup", 19},
 	{"internal/jobs", 20},
-	{"internal/operate/doctor", 18},
 	{"internal/operate/provision", 19},
-	{"internal/operate/checkup", 19},
+	{"internal/operate/doctor", 19},
 	{"internal/operate/alerts", 21},
 	{"internal/operate/declare", 22},
 	{"internal/operate", 17},
@@ -184,15 +188,14 @@ var sideways = map[string]string{
 	"internal/core/regroup -> internal/core/*":                   "each stage of a change of groups is a range transfer",
 	"internal/core/path -> internal/core/route":                  "a path begins at a parsed address",
 	"internal/core/link -> internal/core/*":                      "a link dials the parsed addresses that package path picks",
-	"internal/cluster/inspect -> internal/cluster/peer":          "status requests run on a peer",
-	"internal/manage -> client":                                  "administrative calls use a client's connections",
+	"internal/buckets/bucketlayout -> client":                    "administrative calls use a client's connections",
 	"internal/node -> internal/node/*":                           "a node wires its background services",
 	"internal/remote/sealing -> internal/remote/table":           "the gateway keys are a record",
 	"internal/remote/destination -> internal/remote/table":       "destinations are records",
-	"internal/remote/openid -> internal/remote/table":            "providers are records",
-	"internal/remote/apitoken -> internal/remote/table":          "the tokens are a record",
+	"internal/identity/openid -> internal/remote/table":          "providers are records",
+	"internal/identity/apitoken -> internal/remote/table":        "the tokens are a record",
 	"internal/remote/destination -> internal/remote/sealing":     "a destination's secret is sealed like a user's",
-	"internal/remote/openid -> internal/remote/sealing":          "a provider's secrets are sealed like a user's",
+	"internal/identity/openid -> internal/remote/sealing":        "a provider's secrets are sealed like a user's",
 	"internal/remote/job -> internal/remote/*":                   "a job names its destination",
 	"internal/remote/backupplan -> internal/remote/job":          "a backup schedule is a job",
 	"internal/remote/s3store -> internal/remote/destination":     "a destination has the store's address and secret",
@@ -202,14 +205,13 @@ var sideways = map[string]string{
 	"internal/jobs/backups -> internal/jobs/runner":              "a backup schedule is a job",
 	"internal/jobs/importer -> internal/jobs/*":                  "an import shares code with mirrors",
 	"internal/s3 -> internal/s3/*":                               "the gateway uses its parts",
-	"internal/s3/account -> internal/s3/*":                       "users are stored as the gateway's records",
-	"internal/s3/bucketadmin -> internal/s3/*":                   "uploads and lifecycle rules are stored as the gateway's records",
-	"internal/s3/buckets -> internal/s3/bucketadmin":             "a new bucket gets the default erasure code as it does in the CLI",
-	"internal/s3/oldversions -> internal/s3/*":                   "earlier releases stored versions as records",
-	"internal/s3/upload -> internal/s3/objmeta":                  "an object names the upload that it was made of",
-	"internal/s3/lifecycle -> internal/s3/*":                     "rules expire objects, versions and uploads",
+	"internal/buckets/bucketadmin -> internal/buckets/*":         "uploads and lifecycle rules are stored as the gateway's records",
+	"internal/buckets/oldversions -> internal/buckets/*":         "earlier releases stored versions as records",
+	"internal/buckets/catalog -> internal/buckets/*":             "the catalog reads the versions that earlier releases stored",
+	"internal/buckets/upload -> internal/buckets/objmeta":        "an object names the upload that it was made of",
+	"internal/buckets/lifecycle -> internal/buckets/*":           "rules expire objects, versions and uploads",
 	"internal/s3 -> internal/filesys/fsexport":                   "the gateway owns the pool of open exports",
-	"internal/s3/catalog -> internal/filesys/fsexport":           "the objects of an export are files",
+	"internal/buckets/catalog -> internal/filesys/fsexport":      "the objects of an export are files",
 	"internal/s3/lookup -> internal/filesys/fsexport":            "the objects of an export are files",
 	"internal/s3/objects -> internal/filesys/fsexport":           "the objects of an export are files",
 	"internal/backup/cryptrepo -> internal/backup/repo":          "an encrypted store wraps the store of a repository",
@@ -219,8 +221,8 @@ var sideways = map[string]string{
 	"internal/filesys/fsadmin -> internal/filesys/fscopy":        "the status is read with the same parallel reads",
 	"internal/filesys/fsclone -> internal/filesys/fscopy":        "a clone stores a copy of the metadata",
 	"internal/filesys/fsreplica -> internal/filesys/*":           "a mirrored file system is a series of copied snapshots",
-	"internal/operate/doctor -> internal/s3/accesslog":           "an access log that has ended is a finding",
-	"internal/backup/held -> internal/s3/*":                      "a restore holds users, policies and lifecycle rules",
+	"internal/backup/held -> internal/identity/account":          "a restore holds users",
+	"internal/backup/held -> internal/buckets/*":                 "a restore holds policies and lifecycle rules",
 	"internal/backup/held -> internal/filesys/fsadmin":           "a restore holds the schedules of snapshots",
 	"internal/cli -> internal/cli/*":                             "the root command lists the commands of each section",
 	"internal/testing/testcluster -> internal/testing/testports": "test nodes listen on reserved ports",
@@ -245,8 +247,7 @@ var sideways = map[string]string{
 // gatewayLayers orders the packages of internal/s3 that serve requests, lowest first. They have the same
 // height, and each may import the packages of earlier rows.
 var gatewayLayers = [][]string{
-	{"account", "lifecycle", "notification", "objmeta", "oldversions", "upload"},
-	{"request", "catalog"},
+	{"request"},
 	{"access", "sse", "throttle", "traffic"},
 	{"lookup", "accesslog"},
 	{"objlock", "delivery"},
@@ -303,6 +304,9 @@ func within(rel, root string) bool {
 
 func allowedSideways(from, to string) bool {
 	if row := gatewayLayer(to); row >= 0 && row < gatewayLayer(from) {
+		return true
+	}
+	if within(from, "internal/s3") && (within(to, "internal/buckets") || within(to, "internal/identity")) {
 		return true
 	}
 	for rule := range sideways {

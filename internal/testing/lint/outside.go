@@ -70,7 +70,7 @@ var openers = []opener{
 			"internal/console/server.go",   // accepts browsers' connections and never dials
 			"internal/console/portal",      // accepts browsers' connections and never dials
 			"internal/remote/s3store",      // calls other S3 stores
-			"internal/remote/openid",       // calls OpenID providers
+			"internal/identity/openid",     // calls OpenID providers
 			"internal/jobs/notify",         // calls webhooks
 			"internal/testing/bubble",      // servers and clients of tests
 			"internal/testing/testserver",  // clients that trust a test cluster

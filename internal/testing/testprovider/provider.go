@@ -22,7 +22,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/identity/openid"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 

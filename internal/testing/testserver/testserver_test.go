@@ -11,7 +11,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/foci-store/foci/internal/cluster/capacity"
-	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testserver"
 )
@@ -68,7 +68,7 @@ func TestShapes(t *testing.T) {
 				}
 				must(t, c.Start(0))
 				wantContent(t, c.S3(0), content)
-				_, err := manage.Layout(t.Context(), c.Client())
+				_, err := topology.Layout(t.Context(), c.Client())
 				must(t, err)
 			})
 		})

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/migrate/layouts"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -70,8 +70,8 @@ func startLiveCluster(t *testing.T, last string) *liveCluster {
 	return l
 }
 
-func (c *cluster) healing(binary string) manage.HealingStatus {
-	return lines[manage.HealingStatus](c.t, c.run(binary, nil, "healing", "--json"))[0]
+func (c *cluster) healing(binary string) topology.HealingStatus {
+	return lines[topology.HealingStatus](c.t, c.run(binary, nil, "healing", "--json"))[0]
 }
 
 // describePlacement returns the parts of the layout that a move or a replaced keeper changes.
@@ -133,8 +133,8 @@ func (c *liveCluster) finish(current string) {
 		c.t.Errorf("the placement has changed from\n%s\nto\n%s", c.placement, got)
 	}
 	// Only the history would show data that has moved away and back.
-	history := lines[manage.LayoutEvent](c.t, c.run(current, nil, "layout", "history", "--json"))
-	began := slices.IndexFunc(history, func(e manage.LayoutEvent) bool { return strings.HasPrefix(e.Why, "foci maintenance") })
+	history := lines[topology.LayoutEvent](c.t, c.run(current, nil, "layout", "history", "--json"))
+	began := slices.IndexFunc(history, func(e topology.LayoutEvent) bool { return strings.HasPrefix(e.Why, "foci maintenance") })
 	for _, e := range history[began:] {
 		if !strings.HasPrefix(e.Why, "foci ") && e.Why != layouts.Why {
 			c.t.Errorf("the layout has changed without a command: %+v", e)

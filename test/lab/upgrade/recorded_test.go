@@ -1,6 +1,6 @@
 package upgrade
 
-import "github.com/foci-store/foci/internal/manage"
+import "github.com/foci-store/foci/internal/operate/topology"
 
 // recordedData is the form of [data] in an archive. Archives never change, so keep the names and types of the fields.
 type recordedData struct {
@@ -48,7 +48,7 @@ func opensData(a *archive, current string) {
 		c.t.Errorf("foci doctor says that these nodes keep all history: %q", got)
 	}
 	// Healing moves data, so it stays off in a cluster whose operator has never had it.
-	if s := lines[manage.HealingStatus](c.t, c.run(current, nil, "healing", "--json"))[0]; s.Enabled != (a.has >= autonomy) {
+	if s := lines[topology.HealingStatus](c.t, c.run(current, nil, "healing", "--json"))[0]; s.Enabled != (a.has >= autonomy) {
 		c.t.Errorf("the state of healing is %+v", s)
 	}
 	c.run(current, nil, "scrub", "--wait")

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/internal/backup"
-	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
@@ -164,7 +164,7 @@ func (c *cluster) awaitShards() {
 	s, done := c.session()
 	defer done()
 	testwait.Until(c.t, patience, "the backends hold shards", func() error {
-		nodes, err := inspect.Nodes(c.t.Context(), s.Client())
+		nodes, err := peer.Nodes(c.t.Context(), s.Client())
 		must(c.t, err)
 		for _, n := range nodes {
 			if n.Node == nil {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/s3proto/sigv4"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
