@@ -86,13 +86,15 @@ async function scheduleDiskBackup(page, shell) {
   await page.getByRole("button", { name: "Save and back up now" }).click();
   const card = page.getByRole("region", { name: "Job disk" });
   await card.locator("div:has(> dt:text-is('Runs')) dd").getByText("1", { exact: true }).waitFor();
+  await badge(page, "warn", "1 problem").waitFor(); // The repository is in memory.
 
   // A failed run shows at once, in the card, the header and the first page.
   await shell("mount -o remount,ro /mnt/backup");
   await card.getByRole("button", { name: "Back up now" }).click();
   await card.locator(".notice.bad", { hasText: "read-only" }).waitFor();
-  await badge(page, "warn", "1 problem").click();
+  await badge(page, "warn", "2 problems").click();
   await page.locator("#problems [data-code=backup-failing]").waitFor();
+  await page.locator("#problems [data-code=backup-unsafe]").waitFor();
   assert.equal(await page.locator("#verdict.ok, .all-clear").count(), 0);
   await inspect(page, "failed-backup");
   await page.goBack();
