@@ -349,7 +349,7 @@ func bucketOf(l *layout.Snapshot, name string) Bucket {
 	known := l.Buckets[name]
 	b := Bucket{Name: name, Groups: slices.Clone(l.GroupsOf(name)), Creating: known.Creating != nil, Erasure: erasureOf(l, name, &known)}
 	b.addSettings(&known)
-	b.Compression = compressionOf(l.CompressionOf(name))
+	b.Compression, b.Encryption = compressionOf(l.CompressionOf(name)), Encryption{Key: l.EncryptionOf(name)}
 	b.Automatic, b.FixedReplicas = !l.IsPinned(name), known.FixedReplicas
 	r := known.HistoryLimit
 	if b.Creating {

@@ -137,7 +137,6 @@ func (b *Bucket) addSettings(entry *layout.Bucket) {
 	if l := &entry.ObjectLock; l.Enabled {
 		b.ObjectLock = &BucketLock{Mode: RetentionMode(l.Mode.String()), Days: l.Days, Years: l.Years}
 	}
-	b.Encryption = Encryption{Key: entry.Encryption}
 	b.FileSystem = entry.FileSystem || entry.Creating != nil && entry.Creating.FileSystem
 	if e := entry.DefinedExport(); e != nil {
 		b.Export = new(Export(*e))

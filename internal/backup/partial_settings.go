@@ -32,7 +32,7 @@ import (
 
 // s3Settings lists the settings that a new bucket gets back under its old name.
 var s3Settings = []string{
-	reserved.PublicAccessBlock, reserved.Policy, reserved.Limits, reserved.Encryption, reserved.Tags, reserved.Ownership,
+	reserved.Publishing, reserved.PublicAccessBlock, reserved.Policy, reserved.Limits, reserved.Encryption, reserved.Tags, reserved.Ownership,
 	reserved.ACL, reserved.CORS, reserved.Lifecycle, reserved.Website, reserved.Logging,
 }
 

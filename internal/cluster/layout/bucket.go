@@ -36,6 +36,8 @@ type Bucket struct {
 	Quota     Quota `json:"quota,omitzero"`
 	// Encryption names the master key under which the replicas encrypt all new records, or is empty.
 	Encryption string `json:"encryption,omitempty"`
+	// Unencrypted reports that an administrator has exempted the bucket from [Catalog.DefaultEncryption].
+	Unencrypted bool `json:"unencrypted,omitempty"`
 
 	// Compression says which new writes are compressed.
 	Compression Compression `json:"compression,omitempty"`

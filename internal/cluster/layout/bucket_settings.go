@@ -24,7 +24,9 @@ type BucketChange struct {
 	// QuotaBytes and QuotaObjects each replace one limit. A pointer to 0 removes the limit.
 	QuotaBytes   *int64 `json:"quota_bytes,omitempty"`
 	QuotaObjects *int64 `json:"quota_objects,omitempty"`
-	// Encryption replaces [Bucket.Encryption]. The layout must have a data key for the name.
+	// Encryption replaces [Bucket.Encryption]. The layout must have a data key for the name. An administrator's empty name
+	// also exempts the bucket from the cluster's default, whereas a user's empty name returns the bucket to that default.
+	// For [DefaultBucket], Encryption replaces [Catalog.DefaultEncryption].
 	Encryption *string `json:"encryption,omitempty"`
 	// Compression replaces [Bucket.Compression], but turning compression off leaves NeverCompressed unchanged.
 	Compression Compression `json:"compression,omitempty"`
@@ -87,12 +89,12 @@ func (c *BucketChange) apply(old Bucket) Bucket {
 // hasSettings reports whether the bucket has a setting that only an existing bucket can have.
 func (b *Bucket) hasSettings() bool {
 	return b.Versioning != record.VersioningOff || b.Migrating || b.Quota != Quota{} || b.FileSystem || b.Encryption != "" ||
-		b.Compression != NeverCompressed
+		b.Unencrypted || b.Compression != NeverCompressed
 }
 
 func (b *Bucket) clearSettings() {
 	b.Versioning, b.Migrating, b.Quota, b.FileSystem = record.VersioningOff, false, Quota{}, false
-	b.FileSystemFormat, b.LowRedundancyAccepted, b.Export = 0, false, nil
+	b.FileSystemFormat, b.LowRedundancyAccepted, b.Export, b.Unencrypted = 0, false, nil, false
 	b.Compression, b.ObjectLock, b.Encryption, b.ProtectedBy = NeverCompressed, record.BucketLock{}, "", ""
 }
 
@@ -114,7 +116,7 @@ func (l *Layout) SettingsSum(name string) string {
 	b := l.Buckets[name]
 	text, _ := json.Marshal([]any{ // These types always encode.
 		l.TargetOf(name), b.FixedReplicas, b.LowRedundancyAccepted, b.HistoryLimit, b.Versioning, b.Quota, b.Encryption, l.CompressionOf(name), b.ObjectLock,
-		b.ProtectedBy,
+		b.ProtectedBy, b.Unencrypted,
 	})
 	return fmt.Sprintf("%x", sha256.Sum256(text))
 }

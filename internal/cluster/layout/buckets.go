@@ -91,8 +91,14 @@ func (bs Buckets) SchemeOf(bucket string) *erasure.Scheme {
 func (bs Buckets) VersioningOf(bucket string) record.Versioning { return bs[bucket].Versioning }
 
 // EncryptionOf returns the name of the master key that encrypts all new records of a bucket, or "" if the
-// bucket has no default encryption.
-func (bs Buckets) EncryptionOf(bucket string) string { return bs[bucket].Encryption }
+// bucket has no default encryption. A bucket that has neither chosen a key nor opted out uses the cluster's default.
+func (cat *Catalog) EncryptionOf(bucket string) string {
+	b := cat.Buckets[bucket]
+	if b.Encryption != "" || b.Unencrypted || b.Export != nil || rights.IsReserved(bucket) {
+		return b.Encryption
+	}
+	return cat.DefaultEncryption
+}
 
 // FormerHistoryLimits returns the earlier history limits of a bucket. The caller must not modify the result.
 func (bs Buckets) FormerHistoryLimits(bucket string) []compaction.Former {

@@ -19,6 +19,8 @@ type Catalog struct {
 	DefaultErasure *Placement
 	// DefaultCompression is the compression of new buckets, and of all buckets without settings. It is empty if they are not compressed.
 	DefaultCompression Compression
+	// DefaultEncryption names the master key of the buckets that have made no choice; see [Catalog.EncryptionOf].
+	DefaultEncryption string
 	Buckets
 	PrefixQuotas PrefixQuotas
 	// Dropping lists the removed buckets that are paused during this epoch; see [BucketEditor.BeginDrop]. It is immutable.
@@ -89,7 +91,7 @@ func (cat *Catalog) PlanFor(bucket string, e foci.Epoch, groups []foci.Group) qu
 	b := cat.Buckets[bucket]
 	return quorum.Plan{
 		Epoch: e, Groups: groups, Versioning: b.Versioning, Migrating: b.Migrating, FileSystem: b.FileSystem,
-		Locked: b.ObjectLock.Enabled, DefaultKey: b.Encryption, Merging: cat.InStep(bucket), Unsettled: cat.Unsettled(bucket), Stepping: cat.isStepping(bucket),
+		Locked: b.ObjectLock.Enabled, DefaultKey: cat.EncryptionOf(bucket), Merging: cat.InStep(bucket), Unsettled: cat.Unsettled(bucket), Stepping: cat.isStepping(bucket),
 		CompressesEncrypted: cat.CompressionOf(bucket) == CompressAll,
 		Erasure:             cat.SchemeOf(bucket), Export: b.Export != nil,
 	}

@@ -58,6 +58,7 @@ type stored struct {
 	Automatic     *Automatic    `json:"automatic,omitempty"`
 
 	DefaultCompression Compression `json:"default_compression,omitempty"`
+	DefaultEncryption  string      `json:"default_encryption,omitempty"`
 
 	PrefixQuotas PrefixQuotas `json:"prefix_quotas,omitempty"`
 
@@ -74,7 +75,8 @@ func newStored(l *Layout) *stored {
 		Regroup: l.Regroup, Regrouped: l.Regrouped, Renumbered: l.Renumbered, DefaultErasure: l.DefaultErasure,
 		Policy: l.Policy, Maintenance: l.Maintenance, Vacancies: l.Vacancies, Dropping: l.Dropping, AcceptedRisks: l.AcceptedRisks,
 		Automatic: l.Automatic, DefaultCompression: l.DefaultCompression, PrefixQuotas: l.PrefixQuotas, Revocations: l.Revocations,
-		Recovery: l.Recovery,
+		DefaultEncryption: l.DefaultEncryption,
+		Recovery:          l.Recovery,
 	}
 }
 
@@ -129,7 +131,7 @@ func Parse(b []byte) (*Layout, error) {
 		Catalog: Catalog{
 			DefaultGroups: f.DefaultGroups, DefaultErasure: f.DefaultErasure.placement(), Buckets: Buckets(f.Buckets),
 			Regroup: f.Regroup.regroup(), Regrouped: f.Regrouped, Renumbered: f.Renumbered, Dropping: f.Dropping,
-			DefaultCompression: f.DefaultCompression, PrefixQuotas: f.PrefixQuotas,
+			DefaultCompression: f.DefaultCompression, DefaultEncryption: f.DefaultEncryption, PrefixQuotas: f.PrefixQuotas,
 		},
 		DataKeys: DataKeys(f.DataKeys),
 		Gateways: f.Gateways,
@@ -190,6 +192,7 @@ type file struct {
 	Automatic     *Automatic   `json:"automatic"`
 
 	DefaultCompression Compression `json:"default_compression"`
+	DefaultEncryption  string      `json:"default_encryption"`
 
 	PrefixQuotas PrefixQuotas `json:"prefix_quotas"`
 

@@ -70,10 +70,11 @@ type fileBucket struct {
 	Removed      bool          `json:"removed"`
 	Creating     *fileCreating `json:"creating"`
 
-	Versioning record.Versioning `json:"versioning"`
-	Migrating  bool              `json:"migrating"`
-	Quota      Quota             `json:"quota"`
-	Encryption string            `json:"encryption"`
+	Versioning  record.Versioning `json:"versioning"`
+	Migrating   bool              `json:"migrating"`
+	Quota       Quota             `json:"quota"`
+	Encryption  string            `json:"encryption"`
+	Unencrypted bool              `json:"unencrypted"`
 
 	Compression Compression `json:"compression"`
 
@@ -146,7 +147,7 @@ func (f *fileBucket) bucket() Bucket {
 	b.ProtectedBy = f.ProtectedBy
 	b.FileSystemFormat = f.FileSystemFormat
 	b.PastHistoryLimit = f.PastHistoryLimit
-	b.Encryption = f.Encryption
+	b.Encryption, b.Unencrypted = f.Encryption, f.Unencrypted
 	b.Compression = f.Compression
 	b.LowRedundancyAccepted = f.LowRedundancyAccepted
 	b.Export = f.Export

@@ -26,6 +26,12 @@ func (next draft) changeBucket(c *BucketChange) error {
 	old, known := next.Buckets[c.Name]
 	where := "bucket " + foci.Clip(c.Name)
 	switch {
+	case c.Encryption != nil && *c == BucketChange{Name: DefaultBucket, Encryption: c.Encryption}:
+		if *c.Encryption != next.DefaultEncryption {
+			next.switchSettings()
+		}
+		next.DefaultEncryption = *c.Encryption
+		return nil
 	case rights.IsReserved(c.Name):
 		return refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another bucket")
 	case old.Creating != nil:
@@ -48,8 +54,11 @@ func (next draft) changeBucket(c *BucketChange) error {
 		return err
 	}
 	b := c.apply(old)
+	if c.Encryption != nil {
+		b.Unencrypted = b.Encryption == "" && (old.Unencrypted || next.DefaultEncryption != "" && c.By == Requester{})
+	}
 	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.ObjectLock != old.ObjectLock || b.Encryption != old.Encryption ||
-		b.FileSystemFormat != old.FileSystemFormat || b.Compression != old.Compression {
+		b.FileSystemFormat != old.FileSystemFormat || b.Compression != old.Compression || b.Unencrypted != old.Unencrypted {
 		next.switchSettings()
 	}
 	next.setBucket(c.Name, b)

@@ -210,7 +210,7 @@ func (ed BucketEditor) DecideBucket(name string, empty bool) (*Layout, error) {
 func (ed BucketEditor) RemoveBucket(name string) (*Layout, error) {
 	next := newDraft(ed.base)
 	b, known := next.Buckets[name]
-	if b.Versioning != record.VersioningOff || b.FileSystem || b.Encryption != "" || b.Export != nil || ed.base.CompressionOf(name) != next.DefaultCompression {
+	if b.Versioning != record.VersioningOff || b.FileSystem || b.Encryption != "" || b.Unencrypted || b.Export != nil || ed.base.CompressionOf(name) != next.DefaultCompression {
 		next.switchSettings() // clients plan their writes by these settings
 	}
 	b.clearSettings()

@@ -54,9 +54,25 @@ func (ed ErasureEditor) steerRecoding(bucket string, to Placement, absent []foci
 }
 
 // refuseDuringRecoding returns the error for a request that conflicts with a conversion between two codes.
-func (cat *Catalog) refuseDuringRecoding(bucket string) error {
-	return refuseForNow(RegroupSubject(bucket), "the conversion to erasure code "+cat.TargetOf(bucket).Erasure()+" is still running",
-		"wait for it with foci layout groups --wait, or reverse it with foci bucket set "+bucket+" --erasure "+cat.RecodedFrom(bucket).Erasure())
+func (l *Layout) refuseDuringRecoding(bucket string) error {
+	return refuseForNow(RegroupSubject(bucket), "the conversion to erasure code "+l.TargetOf(bucket).Erasure()+" is still running",
+		"wait for it with foci layout groups --wait, or reverse it with "+l.ReversalCommand(bucket))
+}
+
+// ReversalCommand returns the command that takes back a bucket's running conversion or change of groups.
+func (l *Layout) ReversalCommand(bucket string) string {
+	s := l.SchemeOf(bucket)
+	if s == nil || l.RegroupOf(bucket) != nil && !s.HasTwoCodes() {
+		return "foci layout groups --cancel"
+	}
+	code := s.Code
+	if s.HasTwoCodes() {
+		code = l.RecodedFrom(bucket).Code
+	}
+	if l.SubjectOf(bucket) == DefaultBucket && l.IsAutomatic() {
+		return "foci redundancy " + code.String()
+	}
+	return "foci bucket set " + bucket + " --erasure " + code.String()
 }
 
 // RecodedFrom returns the placement that a bucket with two codes is leaving.

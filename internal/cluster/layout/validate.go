@@ -208,6 +208,9 @@ func (v *validator) checkKeys() error {
 			return foci.Errorf(foci.Invalid, "master key %q has %d current data keys, want 1", d.Name, current[d.Name])
 		}
 	}
+	if v.DefaultEncryption != "" && current[v.DefaultEncryption] == 0 {
+		return foci.Errorf(foci.Invalid, "default_encryption: master key %q has no data key", foci.Clip(v.DefaultEncryption))
+	}
 	for name, b := range v.Buckets {
 		if b.Encryption != "" && current[b.Encryption] == 0 {
 			return foci.Errorf(foci.Invalid, "bucket %s: master key %q has no data key", foci.Clip(name), foci.Clip(b.Encryption))

@@ -31,7 +31,7 @@ import (
 // list, so an addition needs a new protocol version.
 var Prefixes = []string{
 	reserved.Marker, reserved.ACL, reserved.CORS, reserved.Encryption, reserved.Lifecycle, reserved.Limits, reserved.Logging,
-	reserved.Ownership, reserved.Policy, reserved.PublicAccessBlock, reserved.Versioning, reserved.Website,
+	reserved.Ownership, reserved.Policy, reserved.PublicAccessBlock, reserved.Publishing, reserved.Versioning, reserved.Website,
 	reserved.Users, reserved.UserLimits, reserved.AccessKeys, reserved.IdentityPolicies, reserved.Roles, reserved.Providers,
 	reserved.People, reserved.UserGroups, reserved.GatewayKey,
 }

@@ -203,8 +203,8 @@ func (f *Filler) propose(ctx context.Context, w *filling, now *layout.Snapshot, 
 	if err != nil {
 		why := "cannot commit the next layout: " + err.Error()
 		w.why.Store(&why)
-		if foci.KindOf(err) == foci.Denied && w.regrouping.Load() != nil { // Compliance retention forbids the next step.
-			w.regrouping.Store(&report.GroupWork{Fraction: 1, Stuck: true})
+		if e, ok := errors.AsType[*foci.Error](err); ok && e.Kind == foci.Denied && w.regrouping.Load() != nil { // Compliance retention forbids the next step.
+			w.regrouping.Store(&report.GroupWork{Fraction: 1, Stuck: true, Forbidden: e.Where + ": " + e.Msg})
 		}
 		f.cfg.Log.Debug("cannot commit the next layout of a move yet", "backend", w.to.ID().Short(), "epoch", now.Epoch, "err", err)
 		w.pause(ctx, proposeRetry)

@@ -147,6 +147,8 @@ type GroupWork struct {
 	Done     bool           `json:"done,omitempty"`  // Done reports that the layout records the work as complete.
 	Why      string         `json:"why,omitempty"`   // Why says what the backend is waiting for.
 	Stuck    bool           `json:"stuck,omitempty"` // Stuck reports that the work needs a backend that does not respond.
+	// Forbidden says why compliance retention forbids the next step, or is empty.
+	Forbidden string `json:"forbidden,omitempty"`
 
 	// WaitingBytes is the content size of the records that the backend has yet to shrink to shards or to expand to full
 	// copies. During an expansion, only this field shows the progress.

@@ -28,6 +28,7 @@ const (
 	Ownership         = "ownership/"
 	Policy            = "policy/"
 	PublicAccessBlock = "public-access-block/"
+	Publishing        = "publishing/" // Publishing holds AdminsPublish or WritersPublish, and overrides the marker.
 	Tags              = "tags/"
 	Versioning        = "versioning/"
 	Website           = "website/"
@@ -88,7 +89,14 @@ const (
 // interrupted removal safe. A public ACL must not outlive the policy that restricts it. A public policy must not
 // outlive its public access block. Lifecycle rules must not outlive the versioning that makes their deletions
 // reversible.
-var Settings = [...]string{Website, ACL, Lifecycle, CORS, Policy, PublicAccessBlock, Ownership, Versioning, Tags, Encryption, Import, Logging, Limits}
+var Settings = [...]string{Website, ACL, Lifecycle, CORS, Policy, PublicAccessBlock, Ownership, Versioning, Tags, Encryption, Import, Logging, Limits, Publishing}
+
+// These values say who may make a bucket's data public. The marker of a bucket that an administrator has created has
+// AdminsPublish as its metadata.
+const (
+	AdminsPublish  = "admins"
+	WritersPublish = "writers"
+)
 
 // CacheTime is how long a gateway may use a setting, or assume that a bucket exists, after
 // it has read the record.
