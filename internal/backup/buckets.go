@@ -62,7 +62,7 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 			continue
 		}
 		m.Groups[name] = l.Buckets[l.SubjectOf(name)].Groups
-		s := archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Encryption: b.Encryption, ObjectLock: b.ObjectLock}
+		s := archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, ObjectLock: b.ObjectLock}
 		if e := l.ErasureOf(name); e != nil && !b.Removed && (e.State == erasure.Growing || e.IsCoding()) {
 			p := layout.Placement{Code: e.Code, Groups: e.Groups}
 			if e.HasTwoCodes() {
@@ -80,7 +80,7 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 		}
 		if !b.Removed {
 			s.HistoryLimit, s.LowRedundancyAccepted = (*archive.HistoryLimit)(b.HistoryLimit), b.LowRedundancyAccepted
-			s.Implicit = b.Implicit
+			s.Implicit, s.Encryption = b.Implicit, l.EncryptionOf(name)
 			s.Listed = !b.FileSystem && s == archive.BucketSettings{} // A bucket with any other setting is in the layout anyway.
 		}
 		if s != (archive.BucketSettings{}) {
@@ -91,10 +91,10 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 }
 
 // entriesOf returns the entries that describe the buckets of a backup. A bucket without settings of its own may get an
-// erasure code or compression from the cluster's defaults. Each such bucket gets an implicit entry, so that a cluster
+// erasure code, compression or encryption from the cluster's defaults. Each such bucket gets an implicit entry, so that a cluster
 // with other defaults can restore the bucket unchanged.
 func entriesOf(ctx context.Context, s *client.Session, l *layout.Snapshot, selected []string) (layout.Buckets, error) {
-	entries, needsNames := layout.Buckets{}, l.HasDefaultBucket() || l.DefaultCompression.IsOn()
+	entries, needsNames := layout.Buckets{}, l.HasDefaultBucket() || l.DefaultCompression.IsOn() || l.DefaultEncryption != ""
 	for name, b := range l.Buckets {
 		needsNames = needsNames || b.Implicit
 		if name != layout.DefaultBucket && !b.Implicit {
@@ -274,14 +274,15 @@ func (r *restoring) applySettings(ctx context.Context) error {
 			return err
 		}
 		s, has := r.m.Settings[name], r.peer.Layout().Buckets[name]
-		if s.Implicit {
+		hasEncryption := s.Encryption == r.peer.Layout().EncryptionOf(name)
+		if s.Implicit && hasEncryption {
 			continue
 		}
 		change := &layout.BucketChange{Name: name, Versioning: s.Versioning}
 		if has.Quota == (layout.Quota{}) { // otherwise the operator has set a quota for the new cluster
 			change.QuotaBytes, change.QuotaObjects = &s.QuotaBytes, &s.QuotaObjects
 		}
-		if s.Encryption != "" && has.Encryption == "" { // otherwise the operator has chosen a key for the new cluster
+		if !hasEncryption && has.Encryption == "" { // otherwise the operator has chosen a key for the new cluster
 			change.Encryption = &s.Encryption
 		}
 		if s.LowRedundancyAccepted && len(r.peer.Layout().GroupsOf(name)) >= len(r.m.Groups[name]) { // The operator has not accepted the risk of even fewer groups.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -19,7 +20,7 @@ const usualReplicas = 3
 
 // defaultsOf returns the settings of the whole cluster.
 func defaultsOf(l *layout.Snapshot) *archive.Defaults {
-	d := &archive.Defaults{Compression: string(l.DefaultCompression), AcceptedRisks: l.AcceptedRisks}
+	d := &archive.Defaults{Compression: string(l.DefaultCompression), Encryption: l.DefaultEncryption, AcceptedRisks: l.AcceptedRisks}
 	if l.IsAutomatic() {
 		d.Replicas = l.Automatic.Replicas
 	}
@@ -87,6 +88,35 @@ func (r *restoring) restoreDefaults(ctx context.Context) error {
 	}
 	o := bucketlayout.GroupOptions{AcceptLowerRedundancy: true, AcceptMoreReplicas: true, Why: restoreReason}
 	return r.warnIfRefused("default erasure code "+d.Erasure, "foci redundancy", bucketlayout.SetDefaultErasure(ctx, r.client, d.Erasure, nil, o))
+}
+
+// restoreDefaultEncryption runs before the buckets get their settings, so that a bucket with the default needs no entry.
+func (r *restoring) restoreDefaultEncryption(ctx context.Context) error {
+	d := r.m.Defaults
+	if d == nil || d.Encryption == "" || r.peer.Layout().DefaultEncryption != "" {
+		return nil
+	}
+	return r.peer.SetBucket(ctx, &layout.BucketChange{Name: layout.DefaultBucket, Encryption: &d.Encryption}, restoreReason, nil)
+}
+
+// exemptUnencrypted exempts the restored buckets without saved settings from the new cluster's default encryption. It runs
+// after the objects are loaded, because a backup does not list those buckets.
+func (r *restoring) exemptUnencrypted(ctx context.Context) error {
+	if r.peer.Layout().DefaultEncryption == "" {
+		return nil
+	}
+	for b, err := range r.client.Session(client.SessionOptions{Timeout: r.Patience}).Buckets(ctx) {
+		if err != nil {
+			return err
+		}
+		if _, hasSettings := r.m.Settings[b.Name]; hasSettings || r.client.HasBucket(b.Name) || b.Created.After(r.done.Began) {
+			continue
+		}
+		if err := r.peer.SetBucket(ctx, &layout.BucketChange{Name: b.Name, Encryption: new("")}, restoreReason, nil); err != nil {
+			return r.warnIfRefused("choice not to encrypt bucket "+b.Name+" and the following buckets", "foci bucket set --no-encrypt", err)
+		}
+	}
+	return nil
 }
 
 // warnIfRefused turns the refusal of a setting into a warning.

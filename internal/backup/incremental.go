@@ -103,8 +103,10 @@ type updating struct {
 	buckets []string
 	draft   *repo.Draft
 	parts   int
-	// encrypted holds the tags of the buckets with a default encryption.
-	encrypted map[uint32]bool
+	// encrypted says, by tag, whether a bucket of the layout has a default encryption. For the other buckets,
+	// encryptsOthers does.
+	encrypted      map[uint32]bool
+	encryptsOthers bool
 }
 
 // CheckPlan fails if [SaveTo] would refuse to begin, for example because the client lacks a right.
@@ -133,11 +135,10 @@ func (b *updating) begin(ctx context.Context, store repo.Store, p Plan) (err err
 		return err
 	}
 	l := b.peer.Layout()
-	b.encrypted = map[uint32]bool{}
+	b.encrypted, b.encryptsOthers = map[uint32]bool{repo.BucketTag(reserved.Bucket): false}, l.DefaultEncryption != ""
 	for name := range l.Buckets {
-		if l.EncryptionOf(name) != "" {
-			b.encrypted[repo.BucketTag(name)] = true
-		}
+		tag := repo.BucketTag(name)
+		b.encrypted[tag] = b.encrypted[tag] || l.EncryptionOf(name) != ""
 	}
 	size, objects := estimate(ctx, b.client)
 	m := manifestOf(l)
@@ -346,7 +347,8 @@ func (e *partEditor) flushIfLarge(ctx context.Context) error {
 
 // reusable reports whether the new backup may refer to a piece of an object in the bucket with the given tag.
 func (e *partEditor) reusable(p *repo.Piece, bucket uint32) bool {
-	return e.Usable(p) && (p.Flags&repo.Plain == 0 || !e.backup.encrypted[bucket])
+	isEncrypted, isListed := e.backup.encrypted[bucket]
+	return e.Usable(p) && (p.Flags&repo.Plain == 0 || !isEncrypted && (isListed || !e.backup.encryptsOthers))
 }
 
 // isDue reports whether an entry must be saved again even if its object is unchanged.

@@ -87,7 +87,7 @@ func (r *restoring) requireKey(ctx context.Context, name string) error {
 // requireDefaultKeys makes sure that the new cluster has the master keys of the buckets' default encryption.
 func (r *restoring) requireDefaultKeys(ctx context.Context) error {
 	for bucket, s := range r.m.Settings {
-		if s.Encryption == "" || r.peer.Layout().EncryptionOf(bucket) != "" {
+		if s.Encryption == "" || r.peer.Layout().Buckets[bucket].Encryption != "" {
 			continue
 		}
 		if err := r.requireKey(ctx, s.Encryption); err != nil {

@@ -108,7 +108,7 @@ func (p *partial) adoptSettings(ctx context.Context) error {
 			change.Versioning = client.VersioningSuspended
 		}
 	}
-	if has.Encryption == "" && s.Encryption != "" {
+	if has.Encryption == "" && s.Encryption != p.peer.Layout().EncryptionOf(p.ToBucket) {
 		change.Encryption = &client.Encryption{Key: s.Encryption}
 	}
 	if l := s.ObjectLock; l.Enabled && !has.ObjectLock.Enabled && !p.NoLocks {

@@ -128,6 +128,9 @@ func (p *partial) settingFor(ctx context.Context, prefix, bucketMarker string) (
 	}
 	content, found, err := p.readSetting(ctx, prefix)
 	switch {
+	case prefix == reserved.Publishing && err == nil && (!found || p.isCopy()): // The new bucket has another marker.
+		old, _, err := p.readSetting(ctx, reserved.Marker)
+		return held.Record{Data: []byte(reserved.AdminsPublish)}, err == nil && (p.isCopy() || string(old.Meta) == reserved.AdminsPublish), err
 	case !found:
 		return held.Record{}, false, err
 	case p.isCopy() && prefix != reserved.PublicAccessBlock && prefix != reserved.Encryption:

@@ -69,6 +69,9 @@ func RestoreFrom(ctx context.Context, c *client.Client, from Source, o Options) 
 	if err := r.restoreReplicas(ctx); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
+	if err := r.restoreDefaultEncryption(ctx); err != nil {
+		return Report{}, orCanceled(ctx, err)
+	}
 	if err := r.createFileSystems(ctx); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
@@ -126,6 +129,9 @@ func (r *restoring) finish(ctx context.Context) error {
 		return orCanceled(ctx, err)
 	}
 	if err := r.restorePrefixQuotas(ctx); err != nil {
+		return orCanceled(ctx, err)
+	}
+	if err := r.exemptUnencrypted(ctx); err != nil {
 		return orCanceled(ctx, err)
 	}
 	if err := r.restoreDefaults(ctx); err != nil {

@@ -30,6 +30,7 @@ func (h *permissionHandlers) route(rt *router) {
 	rt.action("/buckets/policy", h.savePolicy)
 	rt.action("/buckets/policy/remove", h.removePolicy)
 	rt.action("/buckets/public", h.savePublic)
+	rt.action("/buckets/publishers", h.savePublishers)
 	rt.action("/buckets/publish", h.publish)
 	rt.action("/buckets/unpublish", h.unpublish)
 }
@@ -199,6 +200,8 @@ type publicAccessPage struct {
 	Whole                   publicFolder   // Whole describes the bucket's top folder.
 	Folders                 []publicFolder // Folders holds the folders that have their own public statement.
 
+	Publishers string // Publishers is empty unless the user is an administrator.
+
 	MayRead, MayChange bool
 	Stored, Form       iam.PublicAccessBlock
 	Version            string
@@ -257,6 +260,10 @@ func (h *permissionHandlers) renderPublic(w http.ResponseWriter, r *http.Request
 	var parts optionalParts
 	page.read(ctx, p, &parts)
 	page.MayChange = parts.allowed(p.Check(ctx, "PutPublicAccessBlock"))
+	publishers, err := p.Publishers(ctx)
+	if parts.allowed(err) {
+		page.Publishers = publishers
+	}
 	if err := parts.err(); err != nil {
 		return cmp.Or(refused, err)
 	}
@@ -282,4 +289,12 @@ func (h *permissionHandlers) savePublic(w http.ResponseWriter, r *http.Request) 
 	}
 	notice := fmt.Sprintf("Saved the public access block of bucket %s: %s.", bucket, describeBlock(block))
 	return h.ui.redirect(w, r, link("/buckets/public", "bucket", bucket), notice)
+}
+
+func (h *permissionHandlers) savePublishers(w http.ResponseWriter, r *http.Request) error {
+	who, bucket := r.PostForm.Get("publishers"), r.FormValue("bucket")
+	if err := h.permissions(r).SetPublishers(r.Context(), who); err != nil {
+		return err
+	}
+	return h.ui.redirect(w, r, link("/buckets/public", "bucket", bucket), "The publishers of bucket "+bucket+" are the "+who+".")
 }

@@ -36,7 +36,7 @@ cluster: foci
 # pods keep the keys in the Secret RELEASE-keys.
 secret: foci
 
-# Name of a secret with master.key, which enables encryption at rest. The pods mount the secret outside
+# Name of a secret with master.key, with which a new cluster encrypts all buckets. The pods mount the secret outside
 # their data volumes, and follow its changes. Empty means that the nodes have no master key.
 masterKeySecret: ""
 

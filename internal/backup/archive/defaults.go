@@ -7,6 +7,7 @@ type Defaults struct {
 	Replicas      int      `json:"replicas,omitempty"`    // Replicas is 0 in a cluster with manual groups.
 	Erasure       string   `json:"erasure,omitempty"`     // Erasure is the erasure code of new buckets.
 	Compression   string   `json:"compression,omitempty"` // Compression is the compression of new buckets.
+	Encryption    string   `json:"encryption,omitempty"`  // Encryption names the master key of the buckets that have made no choice.
 	Healing       *Healing `json:"healing,omitempty"`     // Healing is nil unless an operator has set a policy.
 	AcceptedRisks []string `json:"accepted_risks,omitempty"`
 }

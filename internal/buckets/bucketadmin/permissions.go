@@ -2,6 +2,7 @@ package bucketadmin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/xml"
 	"errors"
@@ -153,4 +154,29 @@ func (p Permissions) SetPublicAccessBlock(ctx context.Context, block iam.PublicA
 		return err
 	}
 	return p.apply(ctx, "PutPublicAccessBlock", catalog.PublicAccessBlock, text, was)
+}
+
+// Publishers returns who may make the bucket's data public. Only administrators may call it.
+func (p Permissions) Publishers(ctx context.Context) (string, error) {
+	if err := p.requireAdmin(ctx); err != nil {
+		return "", err
+	}
+	p.catalog.Forget(p.bucket, catalog.Publishing)
+	return p.catalog.Publishers(ctx, p.bucket)
+}
+
+// SetPublishers changes the result of [Permissions.Publishers]. Only administrators may call it.
+func (p Permissions) SetPublishers(ctx context.Context, who string) error {
+	_, invalid := catalog.Publishing.Parse(p.bucket, []byte(who))
+	if err := cmp.Or(p.requireAdmin(ctx), invalid); err != nil {
+		return err
+	}
+	return p.apply(ctx, "PutPublicAccessBlock", catalog.Publishing, []byte(who), nil)
+}
+
+func (p Permissions) requireAdmin(ctx context.Context) error {
+	if !p.editor.IsAdmin() {
+		return foci.Errorf(foci.Denied, "reading and changing a bucket's publishers needs the admin right")
+	}
+	return p.Check(ctx, "PutPublicAccessBlock")
 }

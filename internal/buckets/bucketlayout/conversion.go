@@ -2,7 +2,9 @@ package bucketlayout
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -80,18 +83,24 @@ func Conversions(ctx context.Context, c *client.Client, l *layout.Snapshot, buck
 	counts := countForms(ctx, c, l, buckets)
 	for _, name := range buckets {
 		if l.IsChanging(name) || slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return counts[b.ID][name].WaitingBytes > 0 }) {
-			all = append(all, *conversionOf(l, name, counts))
+			all = append(all, *conversionOf(ctx, c, l, name, counts))
 		}
 	}
 	return all
 }
 
 // conversionOf describes a bucket in the state Coding, Recoding or Expanding.
-func conversionOf(l *layout.Snapshot, bucket string, counts formCounts) *GroupChange {
+func conversionOf(ctx context.Context, c *client.Client, l *layout.Snapshot, bucket string, counts formCounts) *GroupChange {
 	groups, target := l.GroupsOf(bucket), l.TargetOf(bucket)
 	out := &GroupChange{
 		Bucket: bucket, From: slices.Clone(groups), Target: slices.Clone(target.Groups), Groups: slices.Clone(groups),
 		Erasure: target.Erasure(), Stage: stageShrink, Backends: []report.GroupWork{}, Automatic: !l.IsPinned(bucket),
+	}
+	if subject := l.SubjectOf(bucket); l.MayLeave(subject) { // The keepers try the next step by themselves. A dry run shows why they cannot take it.
+		_, err := requestGroups(ctx, c, &status.GroupsRequest{Bucket: subject, Erasure: out.Erasure, Target: out.Target}, GroupOptions{DryRun: true})
+		if e, ok := errors.AsType[*foci.Error](err); ok && errors.Is(err, foci.ErrLocked) {
+			out.Forbidden, out.Reversal = strings.TrimPrefix(e.Where+": "+e.Msg, ": "), l.ReversalCommand(bucket)
+		}
 	}
 	working := target.Groups
 	switch l.SchemeOf(bucket).State {
@@ -99,6 +108,10 @@ func conversionOf(l *layout.Snapshot, bucket string, counts formCounts) *GroupCh
 		out.Stage = stageExpand
 	case erasure.Recoding:
 		out.Stage, working = stageRecode, groups
+	}
+	checked := bucket
+	if bucket == DefaultBucket {
+		checked = "BUCKET"
 	}
 	for i := range l.Backends {
 		b := &l.Backends[i]
@@ -132,7 +145,7 @@ func conversionOf(l *layout.Snapshot, bucket string, counts formCounts) *GroupCh
 		case !responded:
 			w.Why, w.Stuck = "the disk does not respond", true
 		case f.Lost > 0:
-			w.Why, w.Stuck = "some records have too few shards; foci bucket check "+bucket+" lists their objects, which you must restore or delete", true
+			w.Why, w.Stuck = "some records have too few shards; foci bucket check "+checked+" lists their objects, which you must restore or delete", true
 		case out.Stage == stageRecode && f.disk.Total > 0 && f.disk.Free < erasure.Headroom(f.disk.Total):
 			w.Why = "the conversion waits for free space on the disk; foci status shows whether compaction can free enough"
 			w.MissingSpace = erasure.Headroom(f.disk.Total) - f.disk.Free
@@ -188,7 +201,7 @@ func (w *conversionWait) poll(ctx context.Context, c *client.Client, l *layout.S
 		change = RunningChange(ctx, c, l)
 	case l.SchemeOf(p.Bucket) != nil:
 		counts := countForms(ctx, c, l, []string{p.Bucket})
-		if change = conversionOf(l, p.Bucket, counts); change.Stage == stageShrink && w.hasShrunk(change, counts) {
+		if change = conversionOf(ctx, c, l, p.Bucket, counts); change.Stage == stageShrink && w.hasShrunk(change, counts) {
 			change = nil
 		}
 	}

@@ -61,6 +61,10 @@ type GroupChange struct {
 	// group, and are zero in the other stages.
 	ConvertedBytes int64 `json:"converted_bytes,omitempty"`
 	TotalBytes     int64 `json:"total_bytes,omitempty"`
+	// Forbidden says why compliance retention forbids the next step, or is empty. The change continues when the retention has
+	// ended. Reversal is then the command that takes the change back.
+	Forbidden string `json:"forbidden,omitempty"`
+	Reversal  string `json:"reversal,omitempty"`
 }
 
 // ChangeGroups moves a bucket to the given groups while it serves requests. An empty bucket name changes the
@@ -231,7 +235,11 @@ func RunningChange(ctx context.Context, c *client.Client, l *layout.Snapshot) *G
 	}
 	for i := range l.Backends {
 		if b := &l.Backends[i]; works(b) {
-			out.Backends = append(out.Backends, groupWorkOf(l, b, reports[b.Node]))
+			w := groupWorkOf(l, b, reports[b.Node])
+			out.Backends = append(out.Backends, w)
+			if w.Forbidden != "" && w.Stuck {
+				out.Forbidden, out.Reversal = w.Forbidden, l.ReversalCommand(r.Bucket)
+			}
 		}
 	}
 	return out

@@ -145,9 +145,9 @@ func (c *Catalog) requireACLs(ctx context.Context, bucket string, refusal error)
 	return err
 }
 
-// CheckPublicACL fails if an ACL would add public access in a bucket that blocks public ACLs. The argument old is the ACL
-// that it replaces, and is nil for a new object.
-func (c *Catalog) CheckPublicACL(ctx context.Context, bucket string, acl, old iam.ACL) error {
+// CheckPublicACL fails if an ACL would add public access in a bucket that blocks public ACLs, or in which the editor may not
+// publish. The argument old is the ACL that it replaces, and is nil for a new object.
+func (c *Catalog) CheckPublicACL(ctx context.Context, e Editor, operation, bucket string, acl, old iam.ACL) error {
 	if !acl.AddsPublicTo(old) {
 		return nil
 	}
@@ -155,7 +155,10 @@ func (c *Catalog) CheckPublicACL(ctx context.Context, bucket string, acl, old ia
 	if err == nil && block.BlockPublicAcls {
 		return s3err.AccessDenied.With("The ACL is public, and the bucket's public access block sets BlockPublicAcls. Send a private ACL, or change that setting.")
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return c.MayPublish(ctx, e, bucket, operation)
 }
 
 // StoreACL stores a bucket's ACL.

@@ -212,6 +212,11 @@ func (c *Catalog) check(ctx context.Context, e Edit) (author iam.Author, checked
 	}
 	if policy, ok := next.(*iam.Policy); ok {
 		former, _ := old.value.(*iam.Policy)
+		if policy.AddsPublicTo(former) {
+			if err := c.MayPublish(ctx, e.By, e.Bucket, e.Operation); err != nil {
+				return author, checked, err
+			}
+		}
 		ranks, grantsBypass := policy.Rank(former, e.By.MayWeakenAll())
 		if grantsBypass {
 			return author, checked, errGrantsBypass

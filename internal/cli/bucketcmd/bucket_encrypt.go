@@ -15,7 +15,7 @@ type bucketEncryptionFlags struct {
 
 func (f *bucketEncryptionFlags) add(c *cobra.Command) {
 	f.encrypt.AddDefault(c)
-	c.Flags().BoolVar(&f.off, "no-encrypt", false, "remove the default encryption; encrypted objects stay encrypted")
+	c.Flags().BoolVar(&f.off, "no-encrypt", false, "do not encrypt new objects, whatever the cluster's default; encrypted objects stay encrypted")
 }
 
 // setting returns the value for BucketSettings.Encryption.

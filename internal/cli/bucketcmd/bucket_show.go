@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/topology"
@@ -53,18 +55,23 @@ type bucketInfo struct {
 	*client.Usage
 	GroupChange *bucketlayout.GroupChange `json:"group_change,omitempty"` // Only stat sets GroupChange.
 	Redundancy  *bucketlayout.Redundancy  `json:"redundancy,omitempty"`   // Only stat sets Redundancy.
+	Public      bool                      `json:"public,omitempty"`       // Only ls sets Public.
 }
 
 // PrintBuckets prints all buckets.
 func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error {
 	usages, usageErr := s.Usages(ctx)
+	public, err := catalog.New(s, time.Now).PublicBuckets(ctx)
+	if err != nil && foci.KindOf(err) != foci.Denied { // Only administrators can list the settings.
+		a.Message("cannot determine which buckets are public: %v", err)
+	}
 	var rows [][]string
 	isAutomatic := s.Client().Bucket("").Automatic
 	for b, err := range s.Buckets(ctx) {
 		if err != nil {
 			return err
 		}
-		info := bucketInfo{Bucket: b}
+		info := bucketInfo{Bucket: b, Public: public[b.Name]}
 		switch u, known := usages[b.Name]; {
 		case b.Export != nil: // An export shows no usage, because counting its files would read the whole tree.
 		case known:
@@ -89,9 +96,13 @@ func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error 
 		if isAutomatic {
 			placement = redundancyText(&b)
 		}
+		access := "-"
+		if info.Public {
+			access = "public"
+		}
 		rows = append(rows, []string{
 			b.Name, placement, bucketadmin.HistoryText(&b), bucketState(&b), versioningText(&b), objects, size, QuotaText(b.Quota), kindText(&b),
-			cmp.Or(b.Encryption.Key, "-"), bucketadmin.LockText(b.ObjectLock), codeText(b.Erasure), cmp.Or(string(b.Compression), "-"),
+			cmp.Or(b.Encryption.Key, "-"), bucketadmin.LockText(b.ObjectLock), codeText(b.Erasure), cmp.Or(string(b.Compression), "-"), access,
 		})
 	}
 	if usageErr != nil {
@@ -104,7 +115,7 @@ func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error 
 	if isAutomatic {
 		header = strings.Replace(header, "GROUPS", "REDUNDANCY", 1)
 	}
-	return PrintTable(a, header, rows, "CODE", "COMPRESSION")
+	return PrintTable(a, header, rows, "CODE", "COMPRESSION", "ACCESS")
 }
 
 // PrintTable prints rows that end with optional columns. It omits an optional column in which every row has "-".
@@ -236,7 +247,7 @@ func statBucket(ctx context.Context, a *command.App, s *client.Session, name str
 			redundancy = &r
 		}
 	}
-	return a.Print(bucketInfo{b, &u, change, redundancy}, func() error {
+	return a.Print(bucketInfo{b, &u, change, redundancy, false}, func() error {
 		if u.Estimated {
 			a.Message("the figures are estimates, because some disks are down or are receiving data")
 		}

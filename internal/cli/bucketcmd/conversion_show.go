@@ -56,6 +56,9 @@ func reformText(c *bucketlayout.GroupChange) string {
 			done++
 		}
 	}
+	if c.Forbidden != "" {
+		return "all shards are converted, but compliance retention forbids the last step"
+	}
 	if c.Stage != "shrink" && done == len(c.Backends) {
 		return "all shards are converted; the other groups leave when no moves or other changes are running"
 	}

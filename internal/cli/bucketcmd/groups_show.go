@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/server/settings"
@@ -159,6 +161,9 @@ func stageText(c *bucketlayout.GroupChange) string {
 
 // obstacles returns a message for each reason that delays a change of groups.
 func obstacles(c *bucketlayout.GroupChange) (all []string) {
+	if c.Forbidden != "" {
+		return []string{"the change waits: " + c.Forbidden, "it continues when the retention has ended; to go back, run " + c.Reversal}
+	}
 	stuck := false
 	for _, w := range c.Backends {
 		stuck = stuck || w.Stuck
@@ -178,6 +183,16 @@ func obstacles(c *bucketlayout.GroupChange) (all []string) {
 		all = append(all, "the change resumes when the backends respond; if a node is lost, run "+layout.GroupsCommand(c.Bucket, layout.GroupList(c.Target))+" again, or foci layout groups --cancel")
 	}
 	return all
+}
+
+// ExplainForbidden prints the conversions that wait for the end of a compliance retention.
+func ExplainForbidden(ctx context.Context, a *command.App, cl *client.Client) {
+	l := peer.Of(cl).Layout()
+	for _, name := range slices.DeleteFunc(l.CodedBuckets(), func(name string) bool { return !l.IsChanging(name) }) {
+		if c := bucketlayout.BucketGroupChange(ctx, cl, name); c != nil && c.Forbidden != "" {
+			a.Message("%s: %s", subjectOf(name), strings.Join(obstacles(c), "; "))
+		}
+	}
 }
 
 // PrintGroupChange prints the progress of a change of groups or a conversion.

@@ -18,6 +18,8 @@ import (
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -42,7 +44,7 @@ Keep a copy of the file in a safe place. Encrypted objects and their backups can
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(keyCreate(a), keyList(a), keyRotate(a))
+	c.AddCommand(keyCreate(a), keyDefault(a), keyList(a), keyRotate(a))
 	return c
 }
 
@@ -203,6 +205,44 @@ func listKeys(ctx context.Context, a *command.App, cl *client.Client) error {
 		return nil
 	}
 	return a.Table("NAME FINGERPRINT STATE NODES MISSING", rows)
+}
+
+func keyDefault(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "default [NAME]",
+		Short: "Encrypt the buckets by default",
+		Long: `Encrypt the new objects of every bucket under the master key NAME, which defaults to "default". A bucket
+keeps a key of its own, and foci bucket set --no-encrypt exempts a bucket. Stored objects do not change.
+A cluster has this setting from the start if its first node was given a master key file.
+
+  # Encrypt all buckets from now on
+  foci master-key default
+  # Encrypt only the buckets that have a key of their own
+  foci master-key default --off`,
+		Args: command.UsageArgs(cobra.MaximumNArgs(1)),
+	}
+	off := c.Flags().Bool("off", false, "stop encrypting by default")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		name, err := keyName(args)
+		result := "buckets are encrypted by default, under master key " + name
+		switch {
+		case err != nil:
+			return err
+		case *off && len(args) > 0:
+			return command.Usagef("--off cannot be combined with the name of a key")
+		case *off:
+			name, result = "", "buckets are not encrypted by default"
+		}
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			if err := peer.Of(cl).SetBucket(ctx, &layout.BucketChange{Name: layout.DefaultBucket, Encryption: &name}, command.Invocation(), nil); err != nil {
+				return err
+			}
+			return a.Print(map[string]string{"default_encryption": name}, func() error { return a.Line("%s", result) })
+		})
+	}
+	r.Add(a, c)
+	return c
 }
 
 func keyRotate(a *command.App) *cobra.Command {

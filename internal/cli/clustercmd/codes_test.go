@@ -88,6 +88,7 @@ var provenElsewhere = map[doctor.Code]string{
 	doctor.LayoutOutdated:     "internal/cli/clustercmd TestStuckNodeIsRemovedAsAdvised",
 	doctor.ShardsMissing:      "internal/cli/clustercmd TestLostShardsAsAdvised",
 	doctor.ChangeStuck:        "internal/cli/clustercmd TestStuckChange",
+	doctor.ChangeForbidden:    "test/server TestForbiddenConversionAsAdvised",
 	doctor.NoRoomToRebuild:    "internal/cli/clustercmd TestOutgrownRoomAsAdvised",
 	doctor.KeepersCrowded:     "internal/cli/clustercmd TestSpreadSurvivesTheLossOfEachMachine",
 	doctor.SecretLocked:       "internal/cli/clustercmd TestRestoreWithAnotherClusterKey",

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/capacity"
 	"github.com/foci-store/foci/internal/cluster/peer"
@@ -69,6 +70,7 @@ func redundancyCommand(a *command.App) *cobra.Command {
 			case *spreads:
 				return change.spread(ctx, s)
 			}
+			bucketcmd.ExplainForbidden(ctx, a, change.cl)
 			return s.show(a)
 		})
 	}

@@ -240,6 +240,7 @@ func (c *redundancyChange) stepsOf(b *client.Bucket) (codes []string) {
 	}
 	switch {
 	case e == nil, e.From == to:
+	case e.State == "expanding" && e.Code == to: // The expansion turns around, because compliance retention may forbid its end.
 	case e.From != "": // The running change of the code must end first.
 		codes = append(codes, e.Code)
 	case e.State == "coding", e.State == "growing" && e.Code == to:

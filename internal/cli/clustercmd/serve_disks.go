@@ -92,6 +92,11 @@ func announce(ctx context.Context, a *command.App, s *server.Server) error {
 		rows = append(rows, [2]string{"commands", contextAdvice})
 	}
 	rows = append(rows, describeSafety(ctx, n)...)
+	if key := n.Layout().DefaultEncryption; key != "" {
+		rows = append(rows, [2]string{"encryption", "buckets are encrypted by default, under master key " + key})
+	} else if c.Encryption.MasterKeyFile != "" {
+		rows = append(rows, [2]string{"encryption", "buckets are not encrypted by default; to change that, run: foci master-key default"})
+	}
 	if start.IsFounder {
 		saved := slices.DeleteFunc([]string{start.KeyFile, c.Encryption.MasterKeyFile, start.UserKeysFile}, func(path string) bool { return path == "" })
 		rows = append(rows, [2]string{"SAVE", "keep a copy of " + strings.Join(saved, " and ") + " on another machine; the disks hold no key"})

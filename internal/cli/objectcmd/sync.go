@@ -1,8 +1,11 @@
 package objectcmd
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/transfer"
@@ -96,7 +99,7 @@ both keys exist for a moment. If the original changes in between, it is not remo
 status is 1. Earlier versions stay with SRC.
 
 Inside one bucket, the content of a large object is not copied. Between buckets, the content passes
-through this machine.
+through this machine. The bucket of DST must exist.
 
   # Rename one object
   foci mv docs/draft.txt docs/final.txt
@@ -114,8 +117,13 @@ through this machine.
 				if err := checkWritable(c.Context(), s, o.From, o.To); err != nil {
 					return err
 				}
+				if o.To.Bucket != o.From.Bucket { // A new bucket would lack the protections of the source.
+					if err := requireTarget(c.Context(), s, o.To.Bucket); err != nil {
+						return err
+					}
+				}
 				o.Objects = transfer.ForSession(s)
-				return copyWith(c.Context(), a, s, o)
+				return runCopy(c.Context(), a, o, false)
 			})
 		},
 	}
@@ -166,4 +174,16 @@ func printingPlan(a *command.App, onFile func(transfer.Event)) func(transfer.Eve
 		}
 		_ = a.Print(do, func() error { return a.Line("%-6s %s", do.Action, command.Printable(do.Path)) }) // A write error recurs, and is reported, when the summary is printed.
 	}
+}
+
+// requireTarget fails unless the target bucket of a move is known to exist. A credential that may only write to the bucket
+// cannot check that, and is trusted.
+func requireTarget(ctx context.Context, s *client.Session, bucket string) error {
+	switch exists, err := s.BucketExists(ctx, bucket); {
+	case exists, foci.KindOf(err) == foci.Denied:
+		return nil
+	case err != nil:
+		return err
+	}
+	return &foci.Error{Kind: foci.NotFound, Where: "bucket " + bucket, Msg: "there is no such bucket", Fix: "correct the name, or run foci bucket create " + bucket}
 }

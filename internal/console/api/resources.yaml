@@ -147,6 +147,8 @@ Bucket BucketCreate BucketUpdate:
   limit: The bucket's rate limit.
   policy: The JSON text of the bucket policy. It is empty if the bucket has no policy.
   public_access_block: The flags that block public access.
+  publishers:
+    description: Who may make the bucket's data public, admins or writers. A bucket that an administrator creates has admins.
   ownership:
     description: The S3 object ownership. The default, BucketOwnerEnforced, disables ACLs. The value none removes the setting.
     enum: [BucketOwnerEnforced, BucketOwnerPreferred, ObjectWriter, none]

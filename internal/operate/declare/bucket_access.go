@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3proto/iam"
 	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
@@ -42,9 +43,11 @@ func (c *cluster) readAccess(ctx context.Context, name string, b *bucket) error 
 	ownership, errOwnership := settings.Ownership(ctx, name)
 	acl, errACL := settings.StoredACL(ctx, name)
 	inherited, errInherited := settings.InheritedACL(ctx, name)
-	if err := cmp.Or(errText, errBlock, errOwnership, errACL, errInherited); err != nil {
+	publishers, errPublishers := settings.Publishers(ctx, name)
+	if err := cmp.Or(errText, errBlock, errOwnership, errACL, errInherited, errPublishers); err != nil {
 		return err
 	}
+	b.Publishers = publishers
 	b.Policy, b.PublicAccessBlock, b.Ownership = storedPolicy(text), publicBlock(block), cmp.Or(ownership, none)
 	b.hasOldACL = len(inherited) > 0
 	if b.hasOldACL {
@@ -154,6 +157,28 @@ func (b *bucketChange) planACL(context.Context) error {
 		setting := new(s3xml.Ownership)
 		setting.Rule.ObjectOwnership = to
 		return catalog.New(s, time.Now).StoreXML(ctx, b.name, catalog.Ownership, setting)
+	})
+	return nil
+}
+
+// planPublishers plans who may make the bucket's data public.
+func (b *bucketChange) planPublishers(context.Context) error {
+	old, next := b.old.Publishers, b.next.Publishers
+	if old == next {
+		return nil
+	}
+	if _, err := catalog.Publishing.Parse(b.name, []byte(next)); err != nil {
+		return b.fail("publishers", err)
+	}
+	meet := next
+	if next == reserved.WritersPublish {
+		meet = old
+	}
+	if meet == reserved.AdminsPublish && next != meet {
+		b.risk("users with the write right can make the bucket's data public")
+	}
+	changeAccess(b.p, b.entry, "publishers", old, meet, next, func(ctx context.Context, s *client.Session, _, to string) error {
+		return catalog.New(s, time.Now).Store(ctx, b.name, catalog.Publishing, []byte(to))
 	})
 	return nil
 }

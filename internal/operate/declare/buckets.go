@@ -50,6 +50,8 @@ type bucket struct {
 	PublicAccessBlock publicBlock `yaml:"public_access_block"`
 	Ownership         string      `yaml:"ownership"`
 	ACL               []grant     `yaml:"acl"`
+	// Publishers is empty only for a new bucket that gets the default.
+	Publishers string `yaml:"publishers,omitempty"`
 
 	Tags          map[string]string `yaml:"tags"`
 	CORS          []corsRule        `yaml:"cors"`
@@ -268,7 +270,7 @@ func (buckets) plan(ctx context.Context, p *Plan, e *entry, old, next bucket) er
 		place = b.planExport
 	}
 	for _, plan := range []action{
-		place, b.planVersioning, b.planRetention, b.planCompression, b.planEncryption, b.planQuota, b.planPolicy, b.planACL,
+		place, b.planVersioning, b.planRetention, b.planCompression, b.planEncryption, b.planQuota, b.planPolicy, b.planACL, b.planPublishers,
 		b.planTags, b.planCORS, b.planLifecycle, b.planWebsite, b.planLogging, b.planNotifications,
 	} {
 		if err := plan(ctx); err != nil {

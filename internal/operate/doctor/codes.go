@@ -42,6 +42,7 @@ const (
 	ReplicasOutOfSync    Code = "out-of-sync"
 	MoveStuck            Code = "move-stuck"
 	ChangeStuck          Code = "change-stuck"
+	ChangeForbidden      Code = "change-forbidden"
 	HealingBlocked       Code = "healing-blocked"
 	DiskVacant           Code = "disk-vacant"
 	DiskReturned         Code = "disk-returned"
@@ -198,6 +199,7 @@ var Catalog = []Entry{
 	{ReplicasOutOfSync, OutOfSync, false, "Two disks have not been compared and repaired for an hour."},
 	{MoveStuck, StuckMove, true, "A move cannot finish with the disks that respond."},
 	{ChangeStuck, StuckChange, false, "A change of the redundancy cannot finish with the disks that work."},
+	{ChangeForbidden, StuckChange, false, "A change of the redundancy waits for the end of a compliance retention."},
 	{HealingBlocked, HealingWaits, false, "A rebuild or the automatic placement waits for an operator."},
 	{DiskVacant, HealingWaits, false, "Healing has moved a failed disk's data, and the disk is not replaced yet."},
 	{DiskReturned, HealingWaits, false, "A disk has returned with old data."},

@@ -107,7 +107,7 @@ func (o *Observation) collect(d *Diagnosis) (all []Finding) {
 // healthScope returns the scope of a finding of [Reported].
 func healthScope(f *Finding) string {
 	switch s := f.Subject; {
-	case f.Kind == Layout, f.Code == MoveStuck, f.Code == ChangeStuck, f.Code == ConversionPaused:
+	case f.Kind == Layout, f.Code == MoveStuck, f.Code == ChangeStuck, f.Code == ChangeForbidden, f.Code == ConversionPaused:
 		return layoutCheck
 	case s.Type == OfDisk:
 		return diskScope(s.Node, s.Name)

@@ -216,10 +216,16 @@ func (p *placement) fragile(names []string, t layout.Tolerance) Finding {
 	return f
 }
 
-// stuckChange reports the first backend that blocks the running change of groups.
+// stuckChange reports the changes that compliance retention forbids, and the first backend that blocks the running change of groups.
 func (e *examination) stuckChange(nodes []peer.NodeStatus, l *topology.LayoutStatus) {
+	for _, c := range l.Changes() {
+		if c.Forbidden != "" {
+			e.found = append(e.found, bucketFinding(ChangeForbidden, l.Automatic, c.Bucket, "the change of the redundancy waits: "+c.Forbidden,
+				do("go back with %v", remedy.Command(c.Reversal)), do("or wait, because the change continues when the retention has ended")))
+		}
+	}
 	c := l.GroupChange
-	if c == nil {
+	if c == nil || c.Forbidden != "" {
 		return
 	}
 	if i := slices.IndexFunc(c.Backends, func(w report.GroupWork) bool { return w.Stuck }); i >= 0 {

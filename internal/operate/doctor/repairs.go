@@ -26,6 +26,8 @@ type Repair struct {
 	Stuck bool `json:"stuck,omitempty"`
 	// Paused reports that a conversion waits for free space.
 	Paused bool `json:"paused,omitempty"`
+	// Forbidden reports that a change waits for the end of a compliance retention.
+	Forbidden bool `json:"forbidden,omitempty"`
 }
 
 // repairs returns at most one entry of each kind.
@@ -43,6 +45,7 @@ func (o *Observation) repairs() []Repair {
 			change.What, change.Fraction, change.Remaining = change.What+", this stage", fraction, timeFor(1-fraction, o.Figures.Rates.Stage)
 		}
 		if o.Layout != nil && o.Layout.GroupChange != nil {
+			change.Forbidden = o.Layout.GroupChange.Forbidden != ""
 			change.Stuck = slices.ContainsFunc(o.Layout.GroupChange.Backends, func(w report.GroupWork) bool { return w.Stuck })
 		}
 		all = append(all, change)
@@ -114,6 +117,7 @@ func conversion(changes []bucketlayout.GroupChange) Repair {
 			unmeasured += backlog(c)
 		}
 		r.Stuck = r.Stuck || slices.ContainsFunc(c.Backends, func(w report.GroupWork) bool { return w.Stuck })
+		r.Forbidden = r.Forbidden || c.Forbidden != ""
 		r.Paused = r.Paused || slices.ContainsFunc(c.Backends, func(w report.GroupWork) bool { return w.MissingSpace > 0 })
 	}
 	if unmeasured > 0 {

@@ -130,6 +130,8 @@ func (r Repair) String() string {
 		text += fmt.Sprintf(" %d%% done", int(100*r.Fraction))
 	}
 	switch {
+	case r.Forbidden:
+		text += ", waiting for the end of a compliance retention"
 	case r.Stuck:
 		text += ", stuck"
 	case r.Paused:

@@ -55,5 +55,5 @@ func (c *Checker) NewObjectACL() (string, error) {
 	if err := c.MayOnNewObject("PutObjectAcl"); err != nil {
 		return "", err
 	}
-	return acl.Encode(), c.catalog.CheckPublicACL(c.req.Context(), c.req.Bucket, acl, nil)
+	return acl.Encode(), c.catalog.CheckPublicACL(c.req.Context(), c, "PutObjectAcl", c.req.Bucket, acl, nil)
 }

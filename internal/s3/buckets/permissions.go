@@ -78,7 +78,7 @@ func (h Settings) PutACL() error {
 	}
 	h.Catalog.Forget(h.Req.Bucket, catalog.ACL)                  // Another gateway may just have removed a public grant.
 	old, _ := h.Catalog.StoredACL(h.Req.Context(), h.Req.Bucket) // An unreadable ACL counts as private, and can be replaced.
-	err = h.Catalog.CheckPublicACL(h.Req.Context(), h.Req.Bucket, acl, old)
+	err = h.Catalog.CheckPublicACL(h.Req.Context(), h.Editor, h.Req.Op.Name, h.Req.Bucket, acl, old)
 	if err == nil {
 		err = h.Catalog.StoreACL(h.Req.Context(), h.Req.Bucket, acl)
 	}
@@ -113,7 +113,7 @@ func (h Settings) PutOwnership() error { return h.putSetting(catalog.Ownership, 
 // those users would lose their access without notice.
 func (h Settings) checkOwnership(parsed any) error {
 	if parsed != s3xml.Enforced {
-		return nil
+		return h.checkEnablingACLs()
 	}
 	h.Catalog.ForgetBucket(h.Req.Bucket) // Another gateway may just have changed the ACL.
 	if owns, err := h.Catalog.Ownership(h.Req.Context(), h.Req.Bucket); err != nil || owns == s3xml.Enforced {
@@ -126,9 +126,22 @@ func (h Settings) checkOwnership(parsed any) error {
 	return err
 }
 
+// checkEnablingACLs treats the return of disabled ACLs as publishing, because objects keep their public ACLs meanwhile. A bucket
+// without the setting has never had ACLs.
+func (h Settings) checkEnablingACLs() error {
+	h.Catalog.Forget(h.Req.Bucket, catalog.Ownership)
+	if owns, err := h.Catalog.Setting(h.Req.Context(), h.Req.Bucket, catalog.Ownership); err != nil || owns != s3xml.Enforced {
+		return err
+	}
+	return h.Catalog.MayPublish(h.Req.Context(), h.Editor, h.Req.Bucket, h.Req.Op.Name)
+}
+
 // DeleteOwnership handles DeleteBucketOwnershipControls, after which a bucket may have an ACL.
 func (h Settings) DeleteOwnership() error {
 	if err := h.Catalog.RequireBucket(h.Req.Context(), h.Req.Bucket); err != nil {
+		return err
+	}
+	if err := h.checkEnablingACLs(); err != nil {
 		return err
 	}
 	if err := h.Catalog.Store(h.Req.Context(), h.Req.Bucket, catalog.Ownership, nil); err != nil {

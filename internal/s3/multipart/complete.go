@@ -326,5 +326,5 @@ func (h Handlers) completeACL(u *upload.Upload, a *objmeta.Attributes) error {
 	if u.ACL != "" && a.ACL == "" {
 		a.ACL = iam.Private // An earlier release created the upload, and it accepted only private ACLs.
 	}
-	return h.Catalog.CheckPublicACL(h.Req.Context(), h.Req.Bucket, iam.DecodeACL(a.ACL), nil)
+	return h.Catalog.CheckPublicACL(h.Req.Context(), h.Access, "PutObjectAcl", h.Req.Bucket, iam.DecodeACL(a.ACL), nil)
 }

@@ -99,7 +99,7 @@ func (h Metadata) PutACL() error {
 	if err != nil {
 		return err
 	}
-	refusal := h.Catalog.CheckPublicACL(h.Req.Context(), h.Req.Bucket, acl, nil) // The change below must not use the session.
+	refusal := h.Catalog.CheckPublicACL(h.Req.Context(), h.Access, "PutObjectAcl", h.Req.Bucket, acl, nil) // The change below must not use the session.
 	return h.changeObject(func(a *objmeta.Attributes) error {
 		if refusal != nil && acl.AddsPublicTo(iam.DecodeACL(a.ACL)) {
 			return refusal

@@ -9,10 +9,12 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/keeper"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -101,8 +103,29 @@ func (s *starter) found(p *startup.Plan) error {
 	if err != nil {
 		return err
 	}
+	if err := s.encryptByDefault(l); err != nil {
+		return err
+	}
 	key, err := auth.NewKey(rand.Reader)
 	s.founded, s.facts.Founded, s.keys[startup.NewKeys] = l, summarize(l), []auth.Key{key}
+	return err
+}
+
+// encryptByDefault makes the operator's master key, if there is one, the default of a new cluster. It prefers the key
+// [keyring.Default], and otherwise takes the first key of the file.
+func (s *starter) encryptByDefault(l *layout.Layout) error {
+	path := s.config.Encryption.MasterKeyFile
+	if path == "" {
+		return nil
+	}
+	masters, err := node.ReadMasterKeys(path)
+	if err != nil || len(masters.List()) == 0 {
+		return err
+	}
+	master := masters.List()[max(0, slices.IndexFunc(masters.List(), func(m keyring.Master) bool { return m.Name == keyring.Default }))]
+	key, err := masters.NewDataKey(master)
+	l.DataKeys, l.DefaultEncryption = []keyring.DataKey{key}, master.Name
+	s.log.Info("the new cluster encrypts its buckets by default; keep a copy of the master key file", "master_key", master.Name, "file", path)
 	return err
 }
 

@@ -1,0 +1,180 @@
+package server
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/foci-store/foci/internal/base/keyring"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/server/settings"
+	"github.com/foci-store/foci/internal/testing/bubble"
+	"github.com/foci-store/foci/internal/testing/testserver"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+func unwrapped(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// A version gets a compliance retention after a conversion to fewer replicas has begun.
+func TestForbiddenConversionAsAdvised(t *testing.T) {
+	t.Parallel()
+	for state, advice := range map[erasure.State]string{erasure.Expanding: "foci redundancy 2+2", erasure.Leaving: "foci layout groups --cancel"} {
+		t.Run(fmt.Sprint(state), func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) {
+				c := startWithSlowKeepers(t, testserver.Config{Disks: testserver.Machines(1, 4), Redundancy: "2+2"})
+				docs := makeBucket(t, c.S3(0), "docs", minio.MakeBucketOptions{})
+				content := docs.put("large", 400_000)
+				makeBucket(t, c.S3(0), "vault", minio.MakeBucketOptions{ObjectLocking: true})
+				ended := make(chan error, 1)
+				go func() {
+					_, err := tryRun(t, c, "", "redundancy", "2", "--yes")
+					ended <- err
+				}()
+				testwait.True(t, time.Minute, "the conversion", func() bool {
+					s := c.Nodes[0].Layout().SchemeOf(layout.DefaultBucket)
+					return s != nil && s.State == state
+				})
+				_, err := c.S3(0).PutObject(t.Context(), "vault", "k", strings.NewReader("x"), 1,
+					minio.PutObjectOptions{Mode: minio.Compliance, RetainUntilDate: inDays(1), SendContentMd5: true})
+				must(t, err)
+
+				testwait.Until(t, 5*time.Minute, "the finding", func() error {
+					out, _ := tryRun(t, c, "", "doctor")
+					out = unwrapped(out)
+					if !strings.Contains(out, "bucket vault: compliance retention") || !strings.Contains(out, advice) || strings.Contains(out, layout.DefaultBucket) {
+						return errors.New(out)
+					}
+					return nil
+				})
+				if out, _ := tryRun(t, c, "", "status"); !strings.Contains(unwrapped(out), "waiting for the end of a compliance retention") {
+					t.Errorf("foci status prints:\n%s", out)
+				}
+				run(t, c, "", append(strings.Fields(advice)[1:], "--yes")...)
+				if err := testwait.Receive(t, time.Minute, "the first command", ended); err == nil || !strings.Contains(err.Error(), advice) {
+					t.Errorf("the first command has ended with %v, want the advice %q", err, advice)
+				}
+				run(t, c, "", "layout", "groups", "--wait")
+				l := c.Nodes[0].Layout()
+				if l.IsChanging("vault") || len(l.GroupsOf("vault")) != 4 || state == erasure.Expanding && l.NewPlacement().Erasure() != "2+2" {
+					t.Errorf("the bucket has %v, and new buckets get %v", l.TargetOf("vault"), l.NewPlacement())
+				}
+				docs.wantContent("large", content)
+			})
+		})
+	}
+}
+
+// withMasterKey returns the configuration of a server whose operator has supplied a master key.
+func withMasterKey(t *testing.T) testserver.Config {
+	path := filepath.Join(t.TempDir(), "master.key")
+	must(t, os.WriteFile(path, keyring.NewFile(keyring.Default), 0o600))
+	return testserver.Config{Settings: func(_ int, c *settings.Node) { c.Encryption.MasterKeyFile = path }}
+}
+
+// addWriter adds the user app with the right rw for all buckets, and returns its client.
+func addWriter(t *testing.T, c *testserver.Cluster) *minio.Client {
+	t.Helper()
+	var keys struct {
+		Access string `json:"access_key"`
+		Secret string `json:"secret_key"`
+	}
+	must(t, json.Unmarshal([]byte(run(t, c, "", "user", "add", "app", "--rights", "*=rw", "--json")), &keys))
+	m, err := minio.New(c.S3(0).EndpointURL().Host, &minio.Options{
+		Creds: credentials.NewStaticV4(keys.Access, keys.Secret, ""), Transport: c.Transport(), Region: "us-east-1", MaxRetries: 1, Secure: true,
+	})
+	must(t, err)
+	return m
+}
+
+// restoreInto restores a new backup of one cluster into another.
+func restoreInto(t *testing.T, from, to *testserver.Cluster, flags ...string) {
+	t.Helper()
+	repo := filepath.Join(t.TempDir(), "repo")
+	run(t, from, "", "backups", "create", repo, "--plain")
+	run(t, to, "", append([]string{"restore", repo}, flags...)...)
+}
+
+func wantEncryption(t *testing.T, c *testserver.Cluster, want map[string]string) {
+	t.Helper()
+	for name, key := range want {
+		run(t, c, "content", "put", name+"/new", "-")
+		if got := c.Nodes[0].Layout().EncryptionOf(name); got != key {
+			t.Errorf("bucket %s has the key %q, want %q", name, got, key)
+		}
+	}
+}
+
+func TestMasterKeyEncryptsNewBuckets(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cfg := withMasterKey(t)
+		c := testserver.Start(t, cfg)
+		app := addWriter(t, c)
+		docs := makeBucket(t, app, "docs", minio.MakeBucketOptions{})
+		docs.put("a", 100)
+		must(t, app.RemoveBucketEncryption(t.Context(), "docs")) // A writer only returns the bucket to the default.
+		docs.put("b", 100)
+		for _, key := range []string{"a", "b"} {
+			if info, err := app.StatObject(t.Context(), "docs", key, minio.StatObjectOptions{}); err != nil || info.Metadata.Get("X-Amz-Server-Side-Encryption") != "AES256" {
+				t.Errorf("object %s has the headers %v: %v", key, info.Metadata, err)
+			}
+		}
+		epoch := c.Nodes[0].Layout().Epoch
+		run(t, c, "", "bucket", "create", "scratch")
+		must(t, app.RemoveBucket(t.Context(), "scratch"))
+		if now := c.Nodes[0].Layout().Epoch; now != epoch {
+			t.Errorf("an ordinary bucket has taken the layout from epoch %d to %d", epoch, now)
+		}
+		run(t, c, "", "bucket", "create", "plain")
+		run(t, c, "", "bucket", "set", "plain", "--no-encrypt")
+		run(t, c, "", "bucket", "create", "ordinary")
+		want := map[string]string{"docs": keyring.Default, "ordinary": keyring.Default, "plain": ""}
+		wantEncryption(t, c, want)
+
+		restored := testserver.Start(t, cfg)
+		run(t, restored, "", "master-key", "default", "--off")
+		restoreInto(t, c, restored)
+		want["later"] = keyring.Default
+		wantEncryption(t, restored, want)
+	})
+}
+
+func TestRestoreKeepsBucketsUnencrypted(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		old := testserver.Start(t, testserver.Config{})
+		makeBucket(t, old.S3(0), "ordinary", minio.MakeBucketOptions{}).put("a", 100)
+		makeBucket(t, old.S3(0), "locked", minio.MakeBucketOptions{ObjectLocking: true}).put("a", 100)
+		whole, part := testserver.Start(t, withMasterKey(t)), testserver.Start(t, withMasterKey(t))
+		restoreInto(t, old, whole)
+		wantEncryption(t, whole, map[string]string{"ordinary": "", "locked": "", "later": keyring.Default})
+		restoreInto(t, old, part, "--bucket", "ordinary")
+		wantEncryption(t, part, map[string]string{"ordinary": ""})
+	})
+}
+
+func TestMoveCreatesNoBucket(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := testserver.Start(t, testserver.Config{})
+		payroll := makeBucket(t, c.S3(0), "payroll", minio.MakeBucketOptions{})
+		content := payroll.put("salaries", 10)
+		if _, err := tryRun(t, c, "", "mv", "payroll/salaries", "payrol/salaries"); err == nil || !strings.Contains(err.Error(), "no such bucket") {
+			t.Errorf("the move to a missing bucket has ended with %v", err)
+		}
+		payroll.wantContent("salaries", content)
+		archive := makeBucket(t, c.S3(0), "archive", minio.MakeBucketOptions{})
+		run(t, c, "", "mv", "payroll/salaries", "archive/salaries")
+		archive.wantContent("salaries", content)
+	})
+}
