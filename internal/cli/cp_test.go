@@ -225,6 +225,7 @@ func testFolderMarkers(t *testing.T) {
 	runLine(t, "sync foci://markers/p foci://markers/marked")
 	runLine(t, "sync foci://markers/unmarked foci://markers/marked --delete")
 	wantKeys(t, "-r markers/marked/", "marked/ marked/d/ marked/d/f")
+	runLine(t, "bucket create markers3")
 	runLine(t, "mv -r markers/p markers3")
 	wantKeys(t, "-r markers2", "d/ d/f empty/")
 	wantKeys(t, "-r markers3", "d/ d/f empty/")
@@ -341,7 +342,7 @@ func testNewBucketNotice(t *testing.T) {
 		{"cp -r d foci://notice-cp", "notice-cp"},
 		{"sync d foci://notice-sync --dry-run", ""},
 		{"sync d foci://notice-sync --json", "notice-sync"},
-		{"mv notice-cp/f notice-mv/f", "notice-mv"},
+		{"mv notice-cp/f notice-put/f", ""},
 	} {
 		out, errs := runLine(t, c.line)
 		if strings.Contains(out, "created") || (errs == "") != (c.created == "") || errs != "" && !strings.Contains(errs, "created bucket "+c.created+",") {

@@ -29,6 +29,7 @@ func TestEncryptFlagAppliesToEveryWrite(t *testing.T) {
 			{"append --encrypt=payroll docs/log FILE", "docs/log", "payroll"},
 			{"cp --encrypt=payroll FILE foci://docs/cp", "docs/cp", "payroll"},
 			{"cp --encrypt - foci://docs/pipe", "docs/pipe", "default"},
+			{"put other/first FILE", "other/first", ""},
 			{"mv docs/cp other/moved", "other/moved", "payroll"},
 			{"sync DIR foci://docs/sync", "docs/sync/a", ""},
 			{"sync foci://docs/sync foci://docs/within", "docs/within/a", ""},

@@ -104,6 +104,9 @@ func (c *cluster) create() {
 	}
 	c.startNodes()
 	c.awaitLayout()
+	if c.IsServer { // The scenarios cover both plain and encrypted buckets.
+		c.run("master-key default --off")
+	}
 }
 
 // createWithObjects starts a new cluster, and stores the settled objects.

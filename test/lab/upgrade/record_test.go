@@ -23,8 +23,12 @@ func TestRecord(t *testing.T) {
 	}
 	current := buildCurrent(t)
 	for kind, start := range map[string]func(*testing.T) *cluster{
-		"data":   func(t *testing.T) *cluster { return startNodes(t, current, 3) },
-		"server": func(t *testing.T) *cluster { return startServer(t, current) },
+		"data": func(t *testing.T) *cluster { return startNodes(t, current, 3) },
+		"server": func(t *testing.T) *cluster {
+			c := startServer(t, current)
+			c.commands(current, "master-key default --off") // Ciphertext does not compress, and an archive must stay small.
+			return c
+		},
 	} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
