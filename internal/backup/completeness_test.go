@@ -37,6 +37,7 @@ var savedSettings = map[string]string{
 	"Healing.Policy.NodeDelay":       "Defaults.Healing.NodeDelay",
 	"Healing.Policy.Margin":          "Defaults.Healing.Margin",
 	"Catalog.DefaultErasure.Code":    "Defaults.Erasure",
+	"Catalog.DefaultEncryption":      "Defaults.Encryption",
 	"Catalog.DefaultCompression":     "Defaults.Compression",
 	"Catalog.PrefixQuotas.Bytes":     "PrefixQuotas.Bytes",
 	"Catalog.PrefixQuotas.Objects":   "PrefixQuotas.Objects",
@@ -50,6 +51,7 @@ var savedSettings = map[string]string{
 	bucketField + "Quota.Bytes":      "Settings.QuotaBytes",
 	bucketField + "Quota.Objects":    "Settings.QuotaObjects",
 	bucketField + "Encryption":       "Settings.Encryption",
+	bucketField + "Unencrypted":      "Settings.Encryption",
 	bucketField + "Compression":      "Settings.Compression",
 	bucketField + "FileSystem":       "FileSystems",
 	bucketField + "ObjectLock":       "Settings.ObjectLock",
@@ -154,7 +156,7 @@ var (
 	// loadedRecords grant nothing, or only to a user or provider that is held.
 	loadedRecords = []string{
 		"AccessKeys", "Declared", "DeliveryClaims", "Destinations", "Encryption", "FullMetadata", "GatewayKey", "IdentityPolicies",
-		"Import", "KeyUse", "LifecycleRun", "Limits", "LogGaps", "Logouts", "Marker", "People", "PublicAccessBlock", "RemovalClaims",
+		"Import", "KeyUse", "LifecycleRun", "Limits", "LogGaps", "Logouts", "Marker", "People", "PublicAccessBlock", "Publishing", "RemovalClaims",
 		"RemovedImports", "RemovedRoles", "Roles", "Tags", "Uploads", "UserLimits", "Versioning", "Versions", "Witnesses",
 	}
 )
@@ -165,6 +167,9 @@ func TestEveryKindOfRecordIsHeldOrLoaded(t *testing.T) {
 		for n := range ast.Preorder(check[*ast.File](t)(parser.ParseFile(token.NewFileSet(), path, nil, 0))) {
 			spec, ok := n.(*ast.ValueSpec)
 			if !ok || len(spec.Values) == 0 || !spec.Names[0].IsExported() || strings.HasSuffix(spec.Names[0].Name, "Bucket") {
+				continue
+			}
+			if strings.HasSuffix(spec.Names[0].Name, "Publish") { // These are the values of a setting.
 				continue
 			}
 			literal, ok := spec.Values[0].(*ast.BasicLit)
