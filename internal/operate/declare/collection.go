@@ -23,12 +23,33 @@ type Collection struct {
 	settings reflect.Type
 }
 
+// The collections that the command line and the console change.
+var (
+	Policies     = collectionOf(aPolicy)
+	UserGroups   = collectionOf(aUserGroup)
+	Users        = collectionOf(aUser)
+	Roles        = collectionOf(aRole)
+	Providers    = collectionOf(aProvider)
+	Destinations = collectionOf(aDestination)
+	Quotas       = collectionOf(aQuota)
+	Buckets      = collectionOf(aBucket)
+	Mirrors      = collectionOf("mirror")
+	Backups      = collectionOf("backup")
+	Alerts       = collectionOf("alerts")
+)
+
+func collectionOf(noun string) Collection {
+	s := sectionFor(noun)
+	key, _, settings := s.describe()
+	return Collection{key, noun, s, settings}
+}
+
 // Collections returns a collection for each section of a declaration, except for the access keys. The API manages all
 // named keys under their users.
 func Collections() (all []Collection) {
 	for _, s := range sections {
-		if key, noun, settings := s.describe(); noun != anAccessKey {
-			all = append(all, Collection{key, noun, s, settings})
+		if _, noun, _ := s.describe(); noun != anAccessKey {
+			all = append(all, collectionOf(noun))
 		}
 	}
 	return all

@@ -52,8 +52,8 @@ type Request struct {
 }
 
 // NewRequest checks the names and the types of a request's settings, without contacting a cluster. The action is [Create],
-// [Change] or [Remove]. The settings are decoded JSON in which numbers are [json.Number]. A secret is a string.
-func (k Collection) NewRequest(action, name string, settings map[string]any) (*Request, error) {
+// [Change] or [Remove]. The settings may also be decoded JSON in which numbers are [json.Number].
+func (k Collection) NewRequest(action, name string, settings Settings) (*Request, error) {
 	r := &Request{in: k, action: action, name: name, secrets: map[string]string{}}
 	if _, given := settings["secret"]; action == Create && k.Noun == aUser && !given {
 		r.GeneratedSecret = account.NewSecret()
@@ -74,6 +74,7 @@ func refuseField(path, format string, args ...any) error {
 
 // node converts a JSON value to a YAML node that [decode] can store in a value of type t.
 func (r *Request) node(path string, v any, t reflect.Type) (*yaml.Node, error) {
+	v = asJSON(v)
 	switch {
 	case v == nil:
 		return nil, refuseField(path, `null is not a value: omit the field to keep it, or give it an empty value such as "", 0, [] or "none"`)
