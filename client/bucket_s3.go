@@ -20,7 +20,7 @@ type s3Records struct {
 	marker foci.Version
 	// settings holds the record version of each setting in reserved.Settings, or zero if the bucket
 	// lacks that setting.
-	settings [len(reserved.Settings)]foci.Version
+	settings []foci.Version
 	// hasVersions reports whether the bucket has noncurrent versions or delete markers.
 	hasVersions bool
 	// uploads has the keys of the records of the open multipart uploads.
@@ -33,17 +33,17 @@ const maxClearedUploads = 100_000
 // readS3Records takes a snapshot of a bucket's S3 records. It reads the marker first, because the removal of a bucket
 // deletes the marker last. If the marker is gone, the removed bucket's settings are therefore gone too.
 func (s *Session) readS3Records(ctx context.Context, bucket string) (*s3Records, error) {
-	r := &s3Records{s: s, bucket: bucket}
+	r := &s3Records{s: s, bucket: bucket, settings: make([]foci.Version, len(reserved.Settings))}
 	var err error
 	if r.marker, err = r.version(ctx, reserved.Marker); err != nil {
 		return nil, err
 	}
-	var settings [len(reserved.Settings)]string
+	settings := make([]string, len(reserved.Settings))
 	for i, prefix := range reserved.Settings {
 		settings[i] = prefix + bucket
 	}
 	versions, uploads := reserved.Versions+bucket+"/", reserved.Uploads+bucket+"/"
-	mayExist, err := s.probeReserved(ctx, settings[:], []string{versions, uploads})
+	mayExist, err := s.probeReserved(ctx, settings, []string{versions, uploads})
 	if err != nil {
 		return nil, listError(reserved.Bucket, err)
 	}
@@ -87,12 +87,12 @@ func (r *s3Records) version(ctx context.Context, prefix string) (foci.Version, e
 }
 
 func (r *s3Records) hasSettings() bool {
-	return slices.ContainsFunc(r.settings[:], func(v foci.Version) bool { return !v.IsZero() })
+	return slices.ContainsFunc(r.settings, func(v foci.Version) bool { return !v.IsZero() })
 }
 
 // hasLegacyVersioning reports whether a gateway of release 0.3.0 has kept versions of the bucket.
 func (r *s3Records) hasLegacyVersioning() bool {
-	return r.hasVersions || !r.settings[slices.Index(reserved.Settings[:], reserved.Versioning)].IsZero()
+	return r.hasVersions || !r.settings[slices.Index(reserved.Settings, reserved.Versioning)].IsZero()
 }
 
 func (r *s3Records) hasUploads() bool { return len(r.uploads) > 0 }

@@ -1,9 +1,6 @@
 package backup
 
 import (
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"io/fs"
 	"maps"
 	"os"
@@ -11,16 +8,13 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/backup/archive"
-	"github.com/foci-store/foci/internal/backup/held"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // The tests in this file fail if a new setting or kind of record has no row. Make a backup save it, or say why it is left out.
@@ -149,59 +143,31 @@ func TestEverySettingIsSavedOrLeftOut(t *testing.T) {
 	}
 }
 
-// The scan saves every record of the reserved bucket. The tables say what a restore does with each kind.
-var (
-	// heldRecords can grant access or delete data.
-	heldRecords = []string{"ACL", "CORS", "Lifecycle", "Logging", "Ownership", "Policy", "Providers", "Tokens", "UserGroups", "Users", "Website"}
-	// loadedRecords grant nothing, or only to a user or provider that is held.
-	loadedRecords = []string{
-		"AccessKeys", "Declared", "DeliveryClaims", "Destinations", "Encryption", "FullMetadata", "GatewayKey", "IdentityPolicies",
-		"Import", "KeyUse", "LifecycleRun", "Limits", "LogGaps", "Logouts", "Marker", "People", "PublicAccessBlock", "Publishing", "RemovalClaims",
-		"RemovedImports", "RemovedRoles", "Roles", "Tags", "Uploads", "UserLimits", "Versioning", "Versions", "Witnesses",
-	}
-)
-
-func TestEveryKindOfRecordIsHeldOrLoaded(t *testing.T) {
-	found := 0
-	for _, path := range check[[]string](t)(filepath.Glob("../protocol/reserved/*.go")) {
-		for n := range ast.Preorder(check[*ast.File](t)(parser.ParseFile(token.NewFileSet(), path, nil, 0))) {
-			spec, ok := n.(*ast.ValueSpec)
-			if !ok || len(spec.Values) == 0 || !spec.Names[0].IsExported() || strings.HasSuffix(spec.Names[0].Name, "Bucket") {
-				continue
-			}
-			if strings.HasSuffix(spec.Names[0].Name, "Publish") { // These are the values of a setting.
-				continue
-			}
-			literal, ok := spec.Values[0].(*ast.BasicLit)
-			if !ok || literal.Kind != token.STRING {
-				continue
-			}
-			found++
-			name, key := spec.Names[0].Name, check[string](t)(strconv.Unquote(literal.Value))
-			switch isHeld := held.MayHold(reserved.Name(key, "")); {
-			case isHeld && !slices.Contains(heldRecords, name), !isHeld && !slices.Contains(loadedRecords, name):
-				t.Errorf("reserved.%s: decide whether a restore must hold these records, and list them; held.MayHold reports %v", name, isHeld)
+func TestTableOfKindsAgreesWithBackups(t *testing.T) {
+	// These fields say whether an entry is a bucket and where its placement is. They are not settings.
+	listed := map[string]bool{"Cluster": true, bucketField + "Removed": true, bucketField + "Implicit": true, bucketField + "FollowsDefault": true}
+	for _, k := range reserved.Kinds {
+		if k.Bucket != reserved.Layout {
+			continue
+		}
+		isSaved := false
+		for path := range savedSettings {
+			if strings.HasPrefix(path+".", k.Prefix+".") {
+				listed[path], isSaved = true, true
 			}
 		}
+		if isSaved != k.Has(reserved.Saved) || !isSaved && unsavedSettings[k.Prefix] == "" {
+			t.Errorf("the row of %s disagrees with the backup", k.Prefix)
+		}
 	}
-	if want := len(heldRecords) + len(loadedRecords); found != want {
-		t.Errorf("package reserved has %d kinds of records, and the tables list %d", found, want)
+	for path := range savedSettings {
+		if !listed[path] {
+			t.Errorf("the setting %s has no row in reserved.Kinds", path)
+		}
 	}
 }
 
-// reservedBuckets says why the scan leaves out a reserved bucket. The reason is empty if the scan saves the bucket.
-var reservedBuckets = map[string]string{
-	"foci.s3":      "",
-	"foci.csi":     "",
-	"foci.copies":  "",
-	"foci.default": "", // The name belongs to an entry of the layout, and Foci stores no object under it.
-	"foci.lock":    "", // The locks are also read again after all versions; see locks.go.
-	"foci.refs":    "the replicas rebuild the references from the restored heads",
-	"foci.restore": "the progress of a restore is useless in another cluster",
-	"foci.jobs":    "the manifest has the definitions, and the progress of a job is useless in another cluster",
-}
-
-func TestEveryReservedBucketIsSavedOrLeftOut(t *testing.T) {
+func TestEveryReservedBucketHasARow(t *testing.T) {
 	declaration, found := regexp.MustCompile(`\bReserved *\+ *"(\w+)"|Bucket *= *"foci\.(\w+)"`), map[string]bool{}
 	for _, root := range []string{"../../client", "../../csi", ".."} {
 		must(t, filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
@@ -220,16 +186,12 @@ func TestEveryReservedBucketIsSavedOrLeftOut(t *testing.T) {
 			return err
 		}))
 	}
-	if got, want := slices.Sorted(maps.Keys(found)), slices.Sorted(maps.Keys(reservedBuckets)); !slices.Equal(got, want) {
-		t.Errorf("the reserved buckets are %q, and the table lists %q", got, want)
+	if !found[reserved.JobBucket] {
+		t.Errorf("the search has found only %v", found)
 	}
-	bubble.Test(t, func(t *testing.T) {
-		_, c := start(t, 1)
-		scan := newCluster(c, new(Options))
-		for bucket, reason := range reservedBuckets {
-			if isLeftOut := scan.neverScanned(foci.Name{Bucket: bucket, Key: "key"}); isLeftOut != (reason != "") {
-				t.Errorf("bucket %s is left out: %v; the reason is %q", bucket, isLeftOut, reason)
-			}
+	for bucket := range found {
+		if reserved.KindOf(foci.Name{Bucket: bucket, Key: reserved.Marker}).Bucket == "" {
+			t.Errorf("bucket %s has no row in reserved.Kinds", bucket)
 		}
-	})
+	}
 }

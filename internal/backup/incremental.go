@@ -224,13 +224,12 @@ func (b *updating) omitter() func(foci.Name) bool {
 
 // describedBucket returns the bucket that a record of the S3 gateway belongs to, or "".
 func describedBucket(key string) string {
-	for _, prefix := range append(reserved.Settings[:], reserved.Marker, reserved.Uploads, reserved.Versions, reserved.FullMetadata) {
-		if rest, ok := strings.CutPrefix(key, prefix); ok {
-			bucket, _, _ := strings.Cut(rest, "/")
-			return bucket
-		}
+	k := reserved.KindOf(reserved.Name("", key))
+	if !k.Has(reserved.OfBucket) {
+		return ""
 	}
-	return ""
+	bucket, _, _ := strings.Cut(key[len(k.Prefix):], "/")
+	return bucket
 }
 
 func (b *updating) saveAll(ctx context.Context, store repo.Store, sealsKeys bool) error {

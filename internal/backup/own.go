@@ -25,7 +25,7 @@ import (
 // ownRecords fails if a bucket was declared. That bucket has a new marker, so the restored jobs would conclude that their
 // bucket had been removed.
 func ownRecords(ctx context.Context, s *client.Session) (keys []string, err error) {
-	for _, prefix := range []string{reserved.Destinations, reserved.GatewayKey, reserved.Declared, reserved.Logouts, reserved.LifecycleRun} {
+	for _, prefix := range reserved.Prefixes(reserved.Own) {
 		for item, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: prefix, Removed: true}) {
 			if err != nil {
 				return nil, err

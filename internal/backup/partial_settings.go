@@ -30,12 +30,6 @@ import (
 //  4. An object that has its own ACL stays private. An object also keeps the tags that a policy may test; see
 //     partial_restrictions.go.
 
-// s3Settings lists the settings that a new bucket gets back under its old name.
-var s3Settings = []string{
-	reserved.Publishing, reserved.PublicAccessBlock, reserved.Policy, reserved.Limits, reserved.Encryption, reserved.Tags, reserved.Ownership,
-	reserved.ACL, reserved.CORS, reserved.Lifecycle, reserved.Website, reserved.Logging,
-}
-
 // creation names the record that marks the target as being created by a restore, so that a repeated run does not mistake the
 // target for an existing bucket. The record is empty at first, and then has the version of the bucket's marker.
 func (p *partial) creation() foci.Name {
@@ -86,7 +80,7 @@ func (p *partial) isCopy() bool {
 // restoreS3Settings gives a new bucket its S3 settings.
 func (p *partial) restoreS3Settings(ctx context.Context, bucketMarker string) error {
 	hasAny := false
-	for _, prefix := range s3Settings {
+	for _, prefix := range slices.Backward(reserved.Prefixes(reserved.Restored)) {
 		content, found, err := p.settingFor(ctx, prefix, bucketMarker)
 		switch {
 		case isDamage(err):

@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -43,7 +43,8 @@ type saver struct {
 //   - The progress of jobs and restores is useless in another cluster.
 //   - The definitions of jobs and the objects of file systems are saved separately.
 func (c *cluster) neverScanned(n foci.Name) bool {
-	return rights.IsReferences(n.Bucket) || n.Bucket == marker.Bucket || n.Bucket == job.Bucket || holdsFileSystem(c.peer.Layout(), n.Bucket)
+	k := reserved.KindOf(n)
+	return k.Bucket != "" && !k.Has(reserved.Saved) || n == job.Definitions || holdsFileSystem(c.peer.Layout(), n.Bucket)
 }
 
 // readLogs is like [reader.logs], with retries.

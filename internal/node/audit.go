@@ -3,7 +3,6 @@ package node
 import (
 	"encoding/json"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -187,10 +186,5 @@ func describeDestination(name string, r *record.Record) (action string, detail a
 // isAdministrative reports whether a record of a reserved bucket holds a user, a role, a limit, a provider, a destination, a key, a bucket's marker
 // or setting, or the marker of a restore.
 func isAdministrative(n foci.Name) bool {
-	has := func(prefix string) bool { return strings.HasPrefix(n.Key, prefix) }
-	if n.Bucket != reserved.Bucket {
-		return n == rights.Restoring
-	}
-	return n.Key == reserved.GatewayKey || has(reserved.Users) || has(reserved.Destinations) || has(reserved.Marker) ||
-		reserved.IsAccess(n.Key) || has(reserved.UserLimits) || slices.ContainsFunc(reserved.Settings[:], has)
+	return n == rights.Restoring || reserved.KindOf(n).Has(reserved.Audited)
 }

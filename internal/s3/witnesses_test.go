@@ -82,7 +82,7 @@ func (o *outage) name(stem string, lost ...string) string {
 		isLost := func(prefix string) bool { return o.isLost(reserved.Name(prefix, name)) }
 		switch {
 		case slices.ContainsFunc(lost, func(p string) bool { return !isLost(p) }):
-		case slices.ContainsFunc(witness.Prefixes, func(p string) bool { return isLost(p) && isLost(reserved.Witnesses+p) }):
+		case slices.ContainsFunc(reserved.Prefixes(reserved.Witnessed), func(p string) bool { return isLost(p) && isLost(reserved.Witnesses+p) }):
 		case !o.isLost(foci.Name{Bucket: name, Key: "k"}):
 			return name
 		}

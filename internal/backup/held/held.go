@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/foci-store/foci"
@@ -20,7 +19,7 @@ import (
 )
 
 // Prefix begins the keys of all held records in the reserved bucket.
-const Prefix = "held/"
+const Prefix = reserved.HeldItems
 
 // Kind is a kind of item. Its values are part of the stored format.
 type Kind string
@@ -51,9 +50,6 @@ const (
 // Kinds lists the kinds in the order in which they are switched on. Logs and jobs come last, because they need their owners.
 var Kinds = []Kind{Policy, ACL, Ownership, ObjectACLs, CORS, Website, Export, ClusterKey, Provider, Token, UserGroup, Secret, User, Logging, Lifecycle, SnapshotSchedule, Takeover, Job}
 
-// settings lists the kinds that are records of a bucket.
-var settings = []Kind{Policy, ACL, Ownership, CORS, Website, Logging, Lifecycle}
-
 // Name returns the name of an item's held record.
 func Name(k Kind, name string) foci.Name { return reserved.Name(Prefix+string(k)+"/", name) }
 
@@ -71,11 +67,7 @@ func Put(ctx context.Context, s *client.Session, k Kind, name string, content []
 }
 
 // MayHold reports whether a record can grant access or delete data, and so must be passed to [Store].
-func MayHold(n foci.Name) bool {
-	kind, _, _ := strings.Cut(n.Key, "/")
-	k := Kind(kind)
-	return n.Bucket == reserved.Bucket && (n.Key == reserved.Tokens || k == User || k == UserGroup || k == Provider || slices.Contains(settings, k))
-}
+func MayHold(n foci.Name) bool { return reserved.KindOf(n).Has(reserved.Held) }
 
 // Store saves a record of a backup as a held record, and stores its stand-in. If the record grants and deletes nothing,
 // Store reports false, and the caller must store the record itself. Store can be repeated.

@@ -33,7 +33,7 @@ func (c *Catalog) CheckWitnesses(ctx context.Context) error {
 		}
 		witnesses[item.Key] = item.Version
 	}
-	for _, prefix := range witness.Prefixes {
+	for _, prefix := range reserved.Prefixes(reserved.Witnessed) {
 		if err := c.addWitnesses(ctx, prefix, witnesses); err != nil {
 			return err
 		}

@@ -18,8 +18,6 @@
 package witness
 
 import (
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -27,21 +25,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
-// Prefixes lists the key prefixes of the reserved records that have witnesses. Replicas and gateways must agree on the
-// list, so an addition needs a new protocol version.
-var Prefixes = []string{
-	reserved.Marker, reserved.ACL, reserved.CORS, reserved.Encryption, reserved.Lifecycle, reserved.Limits, reserved.Logging,
-	reserved.Ownership, reserved.Policy, reserved.PublicAccessBlock, reserved.Publishing, reserved.Versioning, reserved.Website,
-	reserved.Users, reserved.UserLimits, reserved.AccessKeys, reserved.IdentityPolicies, reserved.Roles, reserved.Providers,
-	reserved.People, reserved.UserGroups, reserved.GatewayKey,
-}
-
 // Grace is how long a witness without a record is kept. An older witness cannot belong to a write in progress.
 const Grace = 24 * time.Hour
 
 // Of returns the name of a record's witness, and reports whether the record has a witness.
 func Of(n foci.Name) (foci.Name, bool) {
-	if n.Bucket != reserved.Bucket || !slices.ContainsFunc(Prefixes, func(p string) bool { return strings.HasPrefix(n.Key, p) }) {
+	if !reserved.KindOf(n).Has(reserved.Witnessed) {
 		return foci.Name{}, false
 	}
 	w := reserved.Name(reserved.Witnesses, n.Key)

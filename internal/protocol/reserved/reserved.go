@@ -1,6 +1,5 @@
-// Package reserved names the records that the S3 gateway keeps about a bucket. The gateway
-// writes the records, and package client removes them together with the bucket. The package
-// also knows the metadata fields that belong to one S3 version and must not be copied.
+// Package reserved names the records that a cluster keeps about its buckets, users and jobs. [Kinds] lists them with
+// their properties. The package also knows the metadata fields that belong to one S3 version and must not be copied.
 package reserved
 
 import (
@@ -11,6 +10,12 @@ import (
 
 // Bucket holds all records. Only members and administrators can read or write it.
 const Bucket = "foci.s3"
+
+// JobBucket holds the definitions, the state and the locks of jobs.
+const JobBucket = "foci.jobs"
+
+// JobDefinitions names the record that defines all jobs.
+var JobDefinitions = foci.Name{Bucket: JobBucket, Key: "definitions"}
 
 // A bucket has at most one record with each of these key prefixes. The record's key is the prefix
 // followed by the bucket's name.
@@ -79,17 +84,13 @@ const (
 	LifecycleRun = "lifecycle-run"
 	// LogGaps is one record that names the buckets whose access logs have lost lines.
 	LogGaps = "log-gaps"
+	// HeldItems is the prefix of the records that a restore withholds until a confirmation; see package held.
+	HeldItems = "held/"
 	// Witnesses is followed by the key of another record; see package witness.
 	Witnesses = "witness/"
 	// FullMetadata is the prefix of metadata that was too large for a migrated version.
 	FullMetadata = "full-metadata/"
 )
-
-// Settings lists the prefixes of all bucket settings, in the order in which to remove them. The order keeps an
-// interrupted removal safe. A public ACL must not outlive the policy that restricts it. A public policy must not
-// outlive its public access block. Lifecycle rules must not outlive the versioning that makes their deletions
-// reversible.
-var Settings = [...]string{Website, ACL, Lifecycle, CORS, Policy, PublicAccessBlock, Ownership, Versioning, Tags, Encryption, Import, Logging, Limits, Publishing}
 
 // These values say who may make a bucket's data public. The marker of a bucket that an administrator has created has
 // AdminsPublish as its metadata.
