@@ -66,15 +66,14 @@ type Retention struct {
 // BucketOptions are the options for creating a bucket. To change them later, use
 // [Client.SetBucket] or the command foci bucket set.
 type BucketOptions struct {
-	Groups    []foci.Group // Groups defaults to the cluster's default groups. If a bucket of this name was removed, the default is that bucket's groups.
+	Groups    []foci.Group // Groups defaults to the cluster's default groups.
 	Retention *Retention   // Retention is the history limit, and defaults to each node's configuration.
 	// Replicas is the number of replicas in a cluster with automatic placement. It cannot be combined with Groups or an
 	// erasure code.
 	Replicas int
 	// Erasure is an erasure code such as "4+2", which needs one group for each shard, or [ErasureOff] for replication.
-	// If Erasure is empty, the bucket gets the code of a removed bucket with the same name, or else the cluster's
-	// default code (see foci help redundancy). Such an inherited or default code is used only if Groups does not differ
-	// from the code's groups. Groups may be empty if the code needs every group of the cluster, or if the cluster has
+	// If Erasure is empty, the bucket gets the cluster's default code (see foci help redundancy), unless Groups differs
+	// from that code's groups. Groups may be empty if the code needs every group of the cluster, or if the cluster has
 	// automatic placement.
 	Erasure string
 	// ErasureMinSize is the object size in bytes above which objects are erasure-coded. It must be between 16 KiB and
@@ -85,6 +84,12 @@ type BucketOptions struct {
 	AcceptLowerRedundancy bool
 	// Compression says which writes are compressed. It defaults to [Client.DefaultCompression].
 	Compression Compression
+	// Versioning, ObjectLock, Encryption and Quota are described in [BucketSettings]. ObjectLock also enables versioning.
+	// If Encryption is nil, the cluster's default encryption applies.
+	Versioning Versioning
+	ObjectLock *BucketLock
+	Encryption *Encryption
+	Quota      *Quota
 	// FileSystem marks the bucket as the store of a file system. Replicas then refuse all changes
 	// that do not come from a mount or package focifs. The bucket keeps no history, so Retention
 	// must be nil, and it cannot have versioning. All nodes must support file systems.
@@ -94,85 +99,9 @@ type BucketOptions struct {
 	// DryRun only checks whether the bucket can be created.
 	DryRun bool
 	Why    string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
-	// NoWait returns as soon as the creation has started. Use [Client.AwaitBucket] to wait for it.
+	// NoWait returns as soon as the creation has started. Use [Client.AwaitBucket] to wait for it. The
+	// creation then fails if tombstones tie the name to another placement.
 	NoWait bool
-}
-
-// CreateBucket creates a bucket. Only a bucket with its own groups or history limit needs this call;
-// any other bucket is created implicitly by its first object. CreateBucket requires administrator
-// rights and a majority of the keepers, which are the nodes that vote on changes of the cluster.
-//
-// It fails with Invalid, and changes nothing, if the bucket exists or has objects, tombstones of
-// removed objects, or S3 versions. The new bucket inherits no S3 settings from a removed bucket of
-// the same name.
-func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions) error {
-	if err := foci.ValidateBucket(name); err != nil {
-		return err
-	}
-	if err := checkErasure(o.Erasure); err != nil {
-		return err
-	}
-	if err := checkMinSize(o.ErasureMinSize); err != nil {
-		return err
-	}
-	if err := layout.Compression(o.Compression).Check(); err != nil {
-		return err
-	}
-	entry, known := c.layout.Load().Buckets[name]
-	known = known && !entry.Implicit
-	if o.FileSystem {
-		if err := c.checkNewFileSystem(ctx, name); err != nil {
-			return err
-		}
-	} else if !known { // For a known bucket, the node gives a more precise error.
-		if err := c.Session(SessionOptions{}).requireEmpty(ctx, name, false, "already exists", "use another name"); err != nil {
-			return err
-		}
-	}
-	if err := c.Session(SessionOptions{}).checkNewBucket(ctx, name); err != nil {
-		return err
-	}
-	q := &status.BucketRequest{Name: name, Groups: o.Groups, FileSystem: o.FileSystem, Erasure: o.Erasure, AcceptLower: o.AcceptLowerRedundancy}
-	q.ErasureMinSize, q.Replicas, q.Compression = o.ErasureMinSize, o.Replicas, layout.Compression(o.Compression)
-	if o.Retention != nil {
-		q.HistoryLimit = &layout.HistoryLimit{Versions: o.Retention.Versions, Age: o.Retention.Age}
-	}
-	if err := c.prepareName(ctx, q, known && o.NoWait, o.DryRun); err != nil {
-		return err
-	}
-	if err := c.changeBucket(ctx, q, &o); err != nil || o.DryRun || o.NoWait {
-		return err
-	}
-	c.peer.AwaitConnected(ctx, c.layout.Epoch())
-	if err := c.AwaitBucket(ctx, name); err != nil || !o.FileSystem {
-		return err
-	}
-	return c.awaitFileSystem(ctx, name)
-}
-
-// noWaitReadTimeout limits how long CreateBucket with NoWait waits to read the bucket's S3 records.
-const noWaitReadTimeout = 2 * time.Second
-
-// prepareName makes sure that a new bucket inherits nothing from an earlier one. If bestEffort is
-// set, it skips the check when the default groups do not respond, so that a removed bucket can be
-// recreated with NoWait even during an outage.
-func (c *Client) prepareName(ctx context.Context, q *status.BucketRequest, bestEffort, dryRun bool) error {
-	readCtx := ctx
-	if bestEffort {
-		var cancel context.CancelFunc
-		readCtx, cancel = context.WithTimeout(ctx, noWaitReadTimeout)
-		defer cancel()
-	}
-	records, err := c.Session(SessionOptions{}).readS3Records(readCtx, q.Name)
-	switch {
-	case bestEffort && foci.KindOf(err) == foci.NoQuorum:
-		return nil
-	case err != nil:
-		return err
-	case dryRun:
-		return records.refuseVersions("already exists")
-	}
-	return records.clearLeftovers(ctx, func() error { return c.changeBucket(ctx, q, &BucketOptions{DryRun: true}) })
 }
 
 // AwaitBucket waits until a bucket that is being created can be used. It fails with Invalid
@@ -323,14 +252,19 @@ func (s *Session) requireRemovable(ctx context.Context, name string) error {
 	return nil
 }
 
-// changeBucket asks a node to change the layout, and waits until the client has the new layout.
+// changeBucket asks a node to create or remove a bucket; see [Client.changeLayout].
 func (c *Client) changeBucket(ctx context.Context, q *status.BucketRequest, o *BucketOptions) error {
+	return c.changeLayout(ctx, &status.ChangeRequest{Bucket: q, Why: cmp.Or(o.Why, peer.DefaultWhy)}, o.DryRun)
+}
+
+// changeLayout asks a node to change the layout, and waits until the client has the new layout.
+func (c *Client) changeLayout(ctx context.Context, q *status.ChangeRequest, dryRun bool) error {
 	var done *status.Change
 	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
-		done, err = c.watch().ChangeLayout(ctx, c.peer, n, &status.ChangeRequest{Bucket: q, Why: cmp.Or(o.Why, peer.DefaultWhy)}, o.DryRun)
+		done, err = c.watch().ChangeLayout(ctx, c.peer, n, q, dryRun)
 		return err
 	})
-	if err != nil || o.DryRun {
+	if err != nil || dryRun {
 		return err
 	}
 	return c.peer.AwaitLayout(ctx, done.Epoch, c.peer.Now()+defaultTimeout)

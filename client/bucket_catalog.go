@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"encoding/xml"
 	"io"
@@ -12,9 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // This file decides which buckets exist, for the CLI, the Go client and the S3 gateway alike. A bucket
@@ -22,7 +19,8 @@ import (
 //
 //  1. The layout lists the bucket: it has its own groups, history limit, versioning or quota, or
 //     CreateBucket created it.
-//  2. The bucket has a marker, which is an empty record in the reserved bucket.
+//  2. The bucket has a marker, which is an empty record in the reserved bucket. A marker with content is
+//     pending, and does not count; see bucket_create.go.
 //  3. The bucket has objects, or versions that release 0.3.0 stored in the reserved bucket.
 
 // BucketExists reports whether a bucket exists: it was created and not removed, or it has objects or
@@ -70,55 +68,6 @@ func (s *Session) StatBucket(ctx context.Context, name string) (Bucket, error) {
 	return b, nil
 }
 
-// RegisterBucket creates an empty bucket with the default redundancy, as S3's CreateBucket does. Unlike
-// [Client.CreateBucket], it does not change the layout, so it works without the keepers. It requires
-// administrator rights, and fails with PreconditionFailed if the bucket exists. The new bucket inherits
-// no S3 settings. A bucket that once had its own groups returns to those groups.
-//
-// The result is the version of the record that marks the bucket as existing.
-func (s *Session) RegisterBucket(ctx context.Context, name string) (foci.Version, error) {
-	s = peer.With(s, peer.Options{Ordinary: true})
-	if err := rights.ValidateUserBucket(name); err != nil {
-		return foci.Version{}, err
-	}
-	exists := &foci.Error{Kind: foci.PreconditionFailed, Where: "bucket " + name, Msg: "the bucket already exists", Fix: "use another name"}
-	left, err := s.readS3Records(ctx, name)
-	if err != nil {
-		return foci.Version{}, err
-	}
-	switch found, err := left.bucketExists(ctx); {
-	case err != nil:
-		return foci.Version{}, err
-	case found:
-		return foci.Version{}, exists
-	}
-	if err := s.checkBucketQuotas(ctx, name); err != nil {
-		return foci.Version{}, err
-	}
-	if err := left.clear(ctx); err != nil {
-		return foci.Version{}, err
-	}
-	if err := left.awaitGateways(ctx); err != nil {
-		return foci.Version{}, err
-	}
-	made, err := s.Put(ctx, reserved.Name(reserved.Marker, name), strings.NewReader(""), 0, PutOptions{IfAbsent: true})
-	if foci.KindOf(err) == foci.PreconditionFailed {
-		return foci.Version{}, exists
-	}
-	if err != nil {
-		return foci.Version{}, err
-	}
-	// Check the quotas after writing the marker: if two buckets are created concurrently, at least one creator then
-	// sees the other's marker. The check ignores cancellation. Otherwise a caller could disconnect and keep a bucket
-	// that exceeds the quota.
-	ctx = context.WithoutCancel(ctx)
-	if err := s.checkBucketQuotas(ctx, name); err != nil {
-		_, undoErr := s.RemoveIf(ctx, reserved.Name(reserved.Marker, name), Condition{IfVersion: made.Version})
-		return foci.Version{}, cmp.Or(undoErr, err)
-	}
-	return made.Version, nil
-}
-
 // requireBucket fails with NotFound unless the bucket exists.
 func (s *Session) requireBucket(ctx context.Context, name string) error {
 	if found, err := s.BucketExists(ctx, name); err != nil || found {
@@ -131,9 +80,9 @@ func (s *Session) requireBucket(ctx context.Context, name string) error {
 func (s *Session) markerTime(ctx context.Context, name string) (time.Time, error) {
 	info, err := s.Stat(ctx, reserved.Name(reserved.Marker, name))
 	switch {
-	case err == nil:
+	case err == nil && info.Size == 0:
 		return time.Unix(0, info.Version.Time), nil
-	case foci.KindOf(err) == foci.NotFound:
+	case err == nil, foci.KindOf(err) == foci.NotFound:
 		return time.Time{}, nil
 	case foci.KindOf(err) != foci.Denied:
 		return time.Time{}, err

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +20,9 @@ type s3Records struct {
 	bucket string
 	// marker is the version of the record that makes the bucket exist for S3, or zero.
 	marker foci.Version
+	// isPending reports that the marker is the claim of an unfinished creation, and claim is then its content.
+	isPending bool
+	claim     []byte
 	// settings holds the record version of each setting in reserved.Settings, or zero if the bucket
 	// lacks that setting.
 	settings []foci.Version
@@ -34,8 +39,7 @@ const maxClearedUploads = 100_000
 // deletes the marker last. If the marker is gone, the removed bucket's settings are therefore gone too.
 func (s *Session) readS3Records(ctx context.Context, bucket string) (*s3Records, error) {
 	r := &s3Records{s: s, bucket: bucket, settings: make([]foci.Version, len(reserved.Settings))}
-	var err error
-	if r.marker, err = r.version(ctx, reserved.Marker); err != nil {
+	if err := r.readMarker(ctx); err != nil {
 		return nil, err
 	}
 	settings := make([]string, len(reserved.Settings))
@@ -77,6 +81,24 @@ func (s *Session) readS3Records(ctx context.Context, bucket string) (*s3Records,
 	return r, eg.Wait()
 }
 
+func (r *s3Records) readMarker(ctx context.Context) error {
+	name := reserved.Name(reserved.Marker, r.bucket)
+	info, err := r.s.Stat(ctx, name)
+	if err == nil && info.Size > 0 {
+		var claim *Reader
+		if claim, err = r.s.Get(ctx, name, GetOptions{}); err == nil {
+			defer claim.Close()
+			info = claim.Info
+			r.claim, err = io.ReadAll(io.LimitReader(claim, reserved.MaxSetting))
+		}
+	}
+	if foci.KindOf(err) == foci.NotFound {
+		return nil
+	}
+	r.marker, r.isPending = info.Version, info.Size > 0
+	return err
+}
+
 // version returns the version of the bucket's marker or setting, or zero if there is none.
 func (r *s3Records) version(ctx context.Context, prefix string) (foci.Version, error) {
 	info, err := r.s.Stat(ctx, reserved.Name(prefix, r.bucket))
@@ -101,7 +123,7 @@ func (r *s3Records) hasUploads() bool { return len(r.uploads) > 0 }
 // snapshot's records all belong to an earlier bucket.
 func (r *s3Records) bucketExists(ctx context.Context) (bool, error) {
 	switch {
-	case !r.marker.IsZero() || r.hasVersions || r.s.client.HasBucket(r.bucket):
+	case !r.marker.IsZero() && !r.isPending || r.hasVersions || r.s.client.HasBucket(r.bucket):
 		return true, nil
 	case r.hasSettings() || r.hasUploads():
 		// A concurrent creator writes the marker before any setting, so the marker must be read again.
@@ -129,10 +151,11 @@ func (r *s3Records) confirm(ctx context.Context) error {
 
 // ensureMarker writes the marker if the bucket has none.
 func (r *s3Records) ensureMarker(ctx context.Context) error {
-	if !r.marker.IsZero() {
+	if !r.marker.IsZero() && !r.isPending {
 		return nil
 	}
-	made, err := r.s.Put(ctx, reserved.Name(reserved.Marker, r.bucket), strings.NewReader(""), 0, PutOptions{IfAbsent: true})
+	o := PutOptions{IfAbsent: r.marker.IsZero(), IfVersion: r.marker}
+	made, err := r.s.Put(ctx, reserved.Name(reserved.Marker, r.bucket), strings.NewReader(""), 0, o)
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return r.errConcurrentChange()
 	}
@@ -225,27 +248,19 @@ func (r *s3Records) awaitGateways(ctx context.Context) error {
 	}
 }
 
-// clearLeftovers removes the settings and uploads that an earlier bucket of this name left behind. RemoveBucket of
-// release 0.3.0 leaves such records. A bucket that still exists for S3 keeps its records. The function passed as check
-// runs before anything is removed. It must fail if the layout would refuse the new bucket.
-func (r *s3Records) clearLeftovers(ctx context.Context, check func() error) error {
-	if !r.hasVersions && !r.hasUploads() && !r.hasSettings() {
-		return nil
+// discard removes the records of a bucket that does not exist: those that an earlier bucket has left behind, as RemoveBucket
+// of release 0.3.0 does, or those of an abandoned creation together with its claim.
+func (r *s3Records) discard(ctx context.Context) error {
+	if r.hasSettings() || r.hasUploads() {
+		// A creator writes its claim before any setting, so an unchanged marker proves that the records are old.
+		if marker, err := r.version(ctx, reserved.Marker); err != nil || marker != r.marker {
+			return cmp.Or(err, errAgain)
+		}
+		if err := r.clear(ctx); err != nil {
+			return err
+		}
 	}
-	if err := check(); err != nil {
-		return err
-	}
-	if err := r.refuseVersions("already exists"); err != nil {
-		return err
-	}
-	// A gateway writes the marker before any setting, so read the marker after the settings.
-	if marker, err := r.version(ctx, reserved.Marker); err != nil || !marker.IsZero() {
-		return err
-	}
-	if found, err := r.s.hasContent(ctx, r.bucket); err != nil || found {
-		return err
-	}
-	if err := r.clear(ctx); err != nil {
+	if err := r.removeMarker(ctx); err != nil && foci.KindOf(err) != foci.NotFound {
 		return err
 	}
 	return r.awaitGateways(ctx)

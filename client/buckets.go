@@ -168,6 +168,9 @@ func (s *Session) addRecords(ctx context.Context, page *bucketPage, kind, prefix
 		if err != nil || page.next != "" && name > page.next {
 			return err
 		}
+		if kind == reserved.Marker && item.Size > 0 { // The marker is pending.
+			continue
+		}
 		if times[name] = item.Modified; len(times) >= wire.MaxBuckets {
 			page.next = name
 			break

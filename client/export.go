@@ -74,7 +74,7 @@ func (c *Client) AddExport(ctx context.Context, name, fileSystem string, uid, gi
 	}
 	// The marker keeps S3 clients from creating a bucket of this name. Writing the marker also clears the settings of
 	// an earlier bucket.
-	marker, err := s.RegisterBucket(ctx, name)
+	marker, err := s.MakeBucket(ctx, name, BucketSpec{ForExport: true})
 	if foci.KindOf(err) == foci.PreconditionFailed && !o.KeepSettings {
 		return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: "the bucket already exists", Fix: "use another name, or first remove the bucket with foci bucket rm"}
 	}
@@ -99,7 +99,7 @@ func (c *Client) createExport(ctx context.Context, q *status.BucketRequest, why 
 	if e, _ := c.Export(q.Name); e != Export(*q.Export) {
 		return &foci.Error{Kind: foci.Invalid, Where: "bucket " + q.Name, Msg: "the export was not created, because another client has taken the name", Fix: "use another name"}
 	}
-	return c.awaitFileSystem(ctx, q.Name)
+	return c.awaitOwners(ctx, q.Name)
 }
 
 // fileSystemID reads the ID from a file system's superblock.
@@ -142,7 +142,7 @@ func (c *Client) RemoveExport(ctx context.Context, name string, o BucketOptions)
 	if err != nil {
 		return fmt.Errorf("export %s is removed, but its settings may remain, so run foci bucket rm %s: %w", name, name, err)
 	}
-	return c.awaitFileSystem(ctx, name)
+	return c.awaitOwners(ctx, name)
 }
 
 // readSuperblock returns the encoded superblock of a file system.

@@ -38,8 +38,8 @@ func (c *Client) checkNewFileSystem(ctx context.Context, name string) error {
 	return c.Session(SessionOptions{}).requireEmpty(ctx, name, false, "already exists", "use another name")
 }
 
-// awaitFileSystem waits until no ordinary write to a new file system's bucket can reach a quorum.
-func (c *Client) awaitFileSystem(ctx context.Context, name string) error {
+// awaitOwners waits until no write that ignores a new bucket's settings can reach a quorum.
+func (c *Client) awaitOwners(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
 	return c.peer.AwaitOwners(ctx, name, c.layout.Load().Epoch)

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/quota"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -46,16 +48,22 @@ func (s *Session) checkBucketQuotas(ctx context.Context, name string) error {
 			continue
 		}
 		removed := removedEntries(l, prefix, name)
+		claimed, err := s.claimedNames(ctx, prefix) // Read the claims first, so that no creation escapes both listings.
+		if err != nil {
+			return err
+		}
+		delete(claimed, name)
 		for b, err := range s.MatchingBuckets(ctx, []string{prefix + "*"}, "") {
 			if err == nil && b.Name != name && !rights.IsReserved(b.Name) {
 				others++
+				delete(claimed, b.Name)
 				delete(removed, b.Name) // A later write has brought the bucket back.
 			}
 			if err := cmp.Or(err, limit.CheckBuckets(prefix, others, 0)); err != nil {
 				return err
 			}
 		}
-		if err := limit.CheckBuckets(prefix, others, int64(len(removed))); err != nil {
+		if err := limit.CheckBuckets(prefix, others+int64(len(claimed)), int64(len(removed))); err != nil {
 			return err
 		}
 	}
@@ -77,14 +85,16 @@ func removedEntries(l *layout.Snapshot, prefix, newBucket string) map[string]boo
 	return removed
 }
 
-// checkNewBucket is like [Session.checkBucketQuotas], but accepts a bucket that exists.
-func (s *Session) checkNewBucket(ctx context.Context, name string) error {
-	refusal := s.checkBucketQuotas(ctx, name)
-	if refusal == nil {
-		return nil
+// claimedNames returns the names with a prefix under which a bucket is being created.
+func (s *Session) claimedNames(ctx context.Context, prefix string) (map[string]bool, error) {
+	claimed := map[string]bool{}
+	for item, err := range s.List(ctx, reserved.Bucket, ListOptions{Prefix: reserved.Marker + prefix}) {
+		if err != nil {
+			return nil, err
+		}
+		if item.Size > 0 && time.Since(item.Modified) < claimLifetime {
+			claimed[strings.TrimPrefix(item.Key, reserved.Marker)] = true
+		}
 	}
-	if exists, err := s.BucketExists(ctx, name); exists || err != nil {
-		return err
-	}
-	return refusal
+	return claimed, nil
 }

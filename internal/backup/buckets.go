@@ -199,8 +199,8 @@ func (r *restoring) placement(bucket string) client.BucketOptions {
 
 // createPlaced creates the named bucket, unless the operator or an earlier run has created it. The new bucket gets the
 // replica count or the erasure code of the backup's bucket that the from argument names. If the cluster refuses that
-// redundancy, the bucket gets the default replicas.
-func (r *restoring) createPlaced(ctx context.Context, from, name string) error {
+// redundancy, the bucket gets the default replicas. The argument plain holds the bucket's other options.
+func (r *restoring) createPlaced(ctx context.Context, from, name string, plain client.BucketOptions) error {
 	if r.client.Bucket(name).Creating {
 		return r.client.AwaitBucket(ctx, name)
 	}
@@ -208,43 +208,28 @@ func (r *restoring) createPlaced(ctx context.Context, from, name string) error {
 		return nil
 	}
 	saved, hasSettings := r.m.Settings[from]
-	present := r.peer.Layout().TargetOf(name)
-	if saved.Implicit && saved.ErasureMinSize == 0 && present.Erasure() == cmp.Or(saved.Erasure, client.ErasureOff) {
+	present, isInherited := r.peer.Layout().TargetOf(name), r.peer.Layout().InheritsPlacement(name)
+	if saved.Implicit && !isInherited && saved.ErasureMinSize == 0 && present.Erasure() == cmp.Or(saved.Erasure, client.ErasureOff) {
 		return nil // The cluster's defaults give the bucket the saved redundancy, so it needs no layout entry.
 	}
 	o := r.placement(from)
-	plain := client.BucketOptions{Erasure: client.ErasureOff}
+	plain.Erasure = client.ErasureOff
 	if saved.HistoryLimit != nil { // Set the history limit now. Setting it later would not bring back the history that had expired in the meantime.
 		plain.Retention = &client.Retention{Versions: saved.HistoryLimit.Versions, Age: saved.HistoryLimit.Age}
 	}
 	plain.Compression, plain.Why = client.CompressionOff, restoreReason // Override the cluster's default. The saved setting is applied later.
 	if o.Erasure != "" || o.Replicas != 0 {
 		o.Retention, o.Compression, o.Why = plain.Retention, plain.Compression, plain.Why
+		o.Versioning, o.ObjectLock, o.Encryption = plain.Versioning, plain.ObjectLock, plain.Encryption
 		if err := r.client.CreateBucket(ctx, name, o); !r.refusesPlacement(name, &o, err) {
 			return err
 		}
 	}
 	differs := hasSettings && (present.IsCoded() || r.peer.Layout().DefaultCompression.IsOn()) // The cluster's defaults would change the bucket.
-	if !saved.Listed && saved.HistoryLimit == nil && saved.Erasure == "" && saved.Replicas == 0 && !differs {
+	if !saved.Listed && saved.HistoryLimit == nil && saved.Erasure == "" && saved.Replicas == 0 && !differs && !isInherited {
 		return nil
 	}
-	return r.createPlain(ctx, name, plain) // An empty bucket may have no marker, and would otherwise be missing.
-}
-
-// createPlain creates a bucket with the default replicas. The tombstones of a removed bucket can tie the name to the
-// default erasure code. In that case the bucket gets that code, so that the restore need not wait until the tombstones
-// have expired.
-func (r *restoring) createPlain(ctx context.Context, name string, o client.BucketOptions) error {
-	refusal := r.client.CreateBucket(ctx, name, o)
-	if foci.KindOf(refusal) != foci.Invalid || !r.peer.Layout().IsFollower(name) {
-		return refusal
-	}
-	o.Erasure, o.AcceptLowerRedundancy = "", true
-	if r.client.CreateBucket(ctx, name, o) != nil {
-		return refusal
-	}
-	r.warn("bucket %s is restored with the default redundancy, because its name was in use recently; change that with foci bucket set", name)
-	return nil
+	return r.client.CreateBucket(ctx, name, plain) // An empty bucket may have no marker, and would otherwise be missing.
 }
 
 // refusesPlacement reports whether the cluster has refused a bucket's own replica count or erasure code, in which case
@@ -264,7 +249,7 @@ const restoreReason = "foci restore"
 // not hinder the restore, because replicas never refuse a repair.
 func (r *restoring) applySettings(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(r.m.Settings)) {
-		if err := r.createPlaced(ctx, name, name); err != nil {
+		if err := r.createPlaced(ctx, name, name, client.BucketOptions{}); err != nil {
 			return err
 		}
 		if err := r.restoreCompression(ctx, name, name); err != nil {

@@ -46,7 +46,7 @@ func (r *restoring) restoreExports(ctx context.Context) error {
 }
 
 func holdExport(ctx context.Context, s *client.Session, name string, e archive.Export) error {
-	if _, err := s.RegisterBucket(ctx, name); err != nil && foci.KindOf(err) != foci.PreconditionFailed { // The bucket reserves the name.
+	if _, err := s.MakeBucket(ctx, name, client.BucketSpec{ForExport: true}); err != nil && foci.KindOf(err) != foci.PreconditionFailed { // The bucket reserves the name.
 		return err
 	}
 	return held.PutJSON(ctx, s, held.Export, name, client.Export(e))
@@ -99,7 +99,7 @@ func (p *partial) reserveExport(ctx context.Context) error {
 		if err := p.beginCreation(ctx); err != nil {
 			return err
 		}
-		if _, err := p.session.RegisterBucket(ctx, p.ToBucket); err != nil {
+		if _, err := p.session.MakeBucket(ctx, p.ToBucket, client.BucketSpec{ForExport: true}); err != nil {
 			return err
 		}
 		_, err := p.noteCreation(ctx)

@@ -88,19 +88,17 @@ func (p *partial) createBucket(ctx context.Context) error {
 	if err := p.beginCreation(ctx); err != nil {
 		return err
 	}
-	if err := p.createPlaced(ctx, p.Bucket, p.ToBucket); err != nil || p.client.HasBucket(p.ToBucket) {
+	s := p.missingProtections()
+	o := client.BucketOptions{Versioning: s.Versioning, ObjectLock: s.ObjectLock, Encryption: s.Encryption, Why: s.Why}
+	if err := p.createPlaced(ctx, p.Bucket, p.ToBucket, o); err != nil || p.client.HasBucket(p.ToBucket) {
 		return err
 	}
-	_, err := p.session.RegisterBucket(ctx, p.ToBucket)
+	_, err := p.session.MakeBucket(ctx, p.ToBucket, client.BucketSpec{BucketOptions: o})
 	return err
 }
 
-// adoptSettings gives a new bucket the settings in the backup. The quota comes later.
-func (p *partial) adoptSettings(ctx context.Context) error {
-	bucketMarker, err := p.noteCreation(ctx)
-	if err != nil {
-		return err
-	}
+// missingProtections returns the saved versioning, encryption and object lock that the target lacks.
+func (p *partial) missingProtections() client.BucketSettings {
 	s, has := p.m.Settings[p.Bucket], p.peer.Layout().Buckets[p.ToBucket]
 	change := client.BucketSettings{Why: restoreReason}
 	if has.Versioning == record.VersioningOff && s.Versioning != record.VersioningOff {
@@ -115,7 +113,16 @@ func (p *partial) adoptSettings(ctx context.Context) error {
 		change.Versioning = client.VersioningEnabled
 		change.ObjectLock = &client.BucketLock{Mode: client.RetentionMode(l.Mode.String()), Days: l.Days, Years: l.Years}
 	}
-	if change != (client.BucketSettings{Why: restoreReason}) {
+	return change
+}
+
+// adoptSettings gives a new bucket the settings in the backup. The quota comes later.
+func (p *partial) adoptSettings(ctx context.Context) error {
+	bucketMarker, err := p.noteCreation(ctx)
+	if err != nil {
+		return err
+	}
+	if change := p.missingProtections(); change != (client.BucketSettings{Why: restoreReason}) {
 		if err := p.client.SetBucket(ctx, p.ToBucket, change); err != nil {
 			return err
 		}

@@ -22,7 +22,8 @@ func addMarkers(reply *wire.BucketsReply, b *store.Backend, may rights.Rights, m
 			reply.Next = reply.Markers[n-1].Name
 			return false
 		}
-		reply.Markers = append(reply.Markers, wire.BucketMarker{Name: name, Version: key.ReplicaState.Newest, Exists: key.ReplicaState.Exists()})
+		exists := key.ReplicaState.Exists() && key.ReplicaState.Size == 0 // A marker with content is pending.
+		reply.Markers = append(reply.Markers, wire.BucketMarker{Name: name, Version: key.ReplicaState.Newest, Exists: exists})
 		return true
 	}
 	if may.Allows(rights.Read, "") {

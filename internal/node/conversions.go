@@ -17,6 +17,16 @@ import (
 
 // createBucket returns the layout in which the requested bucket is created.
 func (ls *layoutService) createBucket(ctx context.Context, l *layout.Snapshot, b *status.BucketRequest) (*layout.Layout, error) {
+	if b.Vacate {
+		if !reflect.DeepEqual(*b, status.BucketRequest{Name: b.Name, Vacate: true}) {
+			return nil, foci.Errorf(foci.Invalid, "a request to vacate a name cannot have settings")
+		}
+		next, err := l.EditBuckets().Vacate(b.Name)
+		if err != nil {
+			return nil, err
+		}
+		return next, l.CheckRoom(next, b.Name)
+	}
 	if b.Export != nil {
 		if !reflect.DeepEqual(*b, status.BucketRequest{Name: b.Name, Export: b.Export}) {
 			return nil, foci.Errorf(foci.Invalid, "an export cannot have groups or other settings of a bucket")
@@ -33,17 +43,26 @@ func (ls *layoutService) createBucket(ctx context.Context, l *layout.Snapshot, b
 	}
 	n := &layout.NewBucket{
 		Name: b.Name, Groups: b.Groups, HistoryLimit: b.HistoryLimit, Erasure: code, ErasureMinSize: b.ErasureMinSize, FileSystem: b.FileSystem,
-		Replicas: b.Replicas, Compression: b.Compression,
+		Replicas: b.Replicas, Compression: b.Compression, Settings: b.Settings, KeepPlacement: b.KeepPlacement,
 	}
 	if err := l.ChooseGroups(n); err != nil {
 		return nil, err
 	}
-	if len(b.Groups) == 0 {
+	if len(b.Groups) == 0 && !b.KeepPlacement {
 		if l, err = ls.withGroups(ctx, l, l.PlacementFor(n)); err != nil {
 			return nil, err
 		}
 	}
-	next, err := l.EditBuckets().Create(n)
+	base := l.Layout
+	if b.Settings != nil {
+		if base, err = ls.withBucketKeys(ctx, l, []*layout.BucketChange{b.Settings}); err != nil {
+			return nil, err
+		}
+		if err := ls.peer.Load().CheckBucketChange(ctx, l, b.Settings); err != nil {
+			return nil, err
+		}
+	}
+	next, err := base.EditBuckets().Create(n)
 	if err != nil {
 		return nil, err
 	}

@@ -361,10 +361,11 @@ func (ls *layoutService) isUp(id foci.NodeID) bool {
 
 // maintainMembers removes departing nodes from the layout once they have no backends. The keepers reject
 // the removal while such a node is still a keeper. maintainMembers also adds keepers until there are
-// three, and resumes changes of history limits. Only the first keeper does this work. All keepers resume conversions.
+// three, and resumes changes of history limits and of object locks. Only the first keeper does this work. All keepers resume conversions.
 func (ls *layoutService) maintainMembers(ctx context.Context) {
 	drop := func(l *layout.Snapshot) (*layout.Layout, error) { return l.EditMembers().DropNodes() }
 	addKeepers := func(l *layout.Snapshot) (*layout.Layout, error) { return l.EditKeepers().MoreKeepers(ls.isUp) }
+	var lastEpoch foci.Epoch
 	ticker := time.NewTicker(maintainEvery)
 	defer ticker.Stop()
 	for {
@@ -382,6 +383,10 @@ func (ls *layoutService) maintainMembers(ctx context.Context) {
 			continue
 		}
 		ls.resumeHistoryLimits(ctx, l)
+		if l.Epoch == lastEpoch { // A running request confirms its own lock sooner.
+			ls.resumeObjectLocks(ctx, l)
+		}
+		lastEpoch = l.Epoch
 		change, why := drop, "nodes that were to leave have left"
 		if _, err := drop(l); err != nil {
 			change, why = addKeepers, "more nodes are keepers"

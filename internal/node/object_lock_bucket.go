@@ -43,6 +43,24 @@ func (ls *layoutService) confirmObjectLocks(ctx context.Context, changes []*layo
 	})
 }
 
+// resumeObjectLocks confirms the object locks that an interrupted request or a creation has left pending.
+func (ls *layoutService) resumeObjectLocks(ctx context.Context, l *layout.Snapshot) {
+	if !l.HasObjectLock() {
+		return
+	}
+	var changes []*layout.BucketChange
+	for name, b := range l.Buckets {
+		if b.ObjectLock.Pending {
+			changes = append(changes, &layout.BucketChange{Name: name, ObjectLock: new(b.ObjectLock)})
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout) // A node that is down must not delay the keeper's other work.
+	defer cancel()
+	if _, err := ls.confirmObjectLocks(ctx, changes, l.Layout); err != nil {
+		ls.log.Debug("an object lock cannot be confirmed yet", "err", err)
+	}
+}
+
 var errBucketChanged = &foci.Error{Kind: foci.Busy, Msg: "another layout change has intervened", Fix: "try again", RetryAfter: 50 * time.Millisecond}
 
 // removeLockedBucket removes a bucket with object lock. Removal ends the protection, so the node does not

@@ -1,7 +1,9 @@
 package bucketadmin
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -10,11 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/upload"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // DefaultAge is the history age to use if only a number of versions is given. It gives reads of a
@@ -47,48 +45,18 @@ type Creation struct {
 	Lock       *client.BucketLock // Lock, unless it is nil, enables object lock and versioning.
 }
 
-// Create creates a bucket, and then sets its default encryption and its object lock. It first checks that the nodes
-// support these settings, so that a refusal does not leave an unprotected bucket behind. If the bucket has no placement
-// or settings of its own, creating it does not change the layout.
+// Create creates a bucket for an administrator; see [client.Session.MakeBucket]. It fails with Invalid if the bucket exists.
 func Create(ctx context.Context, cl *client.Client, name string, c *Creation) error {
-	if c.isOrdinary(peer.Of(cl).Layout(), name) {
-		return createOrdinary(ctx, cl, name, c.BucketOptions)
+	spec := client.BucketSpec{BucketOptions: c.BucketOptions, AdminsPublish: true}
+	spec.ObjectLock = cmp.Or(c.Lock, spec.ObjectLock)
+	if !c.Encryption.IsZero() {
+		spec.Encryption = &c.Encryption
 	}
-	// Check the marker here. An existing ordinary bucket has no layout entry, so the keepers would not refuse its name.
-	if _, err := cl.Session(client.SessionOptions{}).Stat(ctx, reserved.Name(reserved.Marker, name)); err == nil && !cl.HasBucket(name) {
+	_, err := cl.Session(client.SessionOptions{}).MakeBucket(ctx, name, spec)
+	if errors.Is(err, client.ErrBucketExists) {
 		return errExists(name)
 	}
-	if c.Lock != nil {
-		p := peer.Of(cl)
-		if err := p.CheckBucketChange(ctx, p.Layout(), &layout.BucketChange{Name: name, ObjectLock: &record.BucketLock{}}); err != nil {
-			return err
-		}
-	}
-	if err := cl.CheckEncryption(ctx, c.Encryption); err != nil {
-		return err
-	}
-	if err := createOrConvert(ctx, cl, name, c.BucketOptions); err != nil || c.DryRun {
-		return err
-	}
-	if !c.Encryption.IsZero() {
-		if err := cl.SetBucket(ctx, name, client.BucketSettings{Encryption: &c.Encryption, Why: c.Why}); err != nil {
-			return fmt.Errorf("bucket %s was created, but setting its default encryption may have failed; run foci bucket set %s --encrypt=%s: %w", name, name, c.Encryption.Key, err)
-		}
-	}
-	if c.Lock != nil {
-		if err := cl.SetBucket(ctx, name, client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: c.Lock, Why: c.Why}); err != nil {
-			return fmt.Errorf("bucket %s was created, but may lack object lock, so run foci bucket set %s --object-lock --default-retention %s: %w", name, name, RetentionText(c.Lock), err)
-		}
-	}
-	return nil
-}
-
-// isOrdinary reports whether the new bucket needs no entry in the layout.
-func (c *Creation) isOrdinary(l *layout.Snapshot, name string) bool {
-	_, hasEntry := l.Buckets[name]
-	hasPlacement := len(c.Groups) > 0 || c.Replicas != 0 || c.Erasure != "" || c.ErasureMinSize != 0
-	hasSettings := c.Retention != nil || c.Compression != "" || c.FileSystem || !c.Encryption.IsZero() || c.Lock != nil
-	return !hasEntry && !hasPlacement && !hasSettings && !l.IsDefaultOutdated() && !rights.IsReserved(name)
+	return err
 }
 
 // OmitDefaults clears the placement and the compression if they only repeat the cluster's defaults, so that the bucket
@@ -98,34 +66,10 @@ func (c *Creation) OmitDefaults(l *layout.Snapshot, name string) {
 	plain.Groups, plain.Erasure, plain.Compression = nil, "", ""
 	sameGroups := len(c.Groups) == 0 || slices.Equal(slices.Sorted(slices.Values(c.Groups)), slices.Sorted(slices.Values(p.Groups)))
 	sameCompression := l.CompressionFor(layout.Compression(c.Compression)) == l.CompressionFor("")
-	if sameGroups && c.Erasure == p.Erasure() && sameCompression && plain.isOrdinary(l, name) {
+	hasOthers := c.Replicas != 0 || c.ErasureMinSize != 0 || c.Retention != nil || !c.Encryption.IsZero() || c.Lock != nil
+	if sameGroups && c.Erasure == p.Erasure() && sameCompression && !hasOthers {
 		*c = plain
 	}
-}
-
-// createOrdinary creates a bucket as the S3 call CreateBucket does. Like [client.Client.CreateBucket], it fails with Invalid if the
-// bucket exists.
-func createOrdinary(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
-	s := cl.Session(client.SessionOptions{})
-	if o.DryRun {
-		if err := cl.CreateBucket(ctx, name, o); err != nil {
-			return err
-		}
-		if exists, err := s.BucketExists(ctx, name); err != nil || !exists {
-			return err
-		}
-		return errExists(name)
-	}
-	switch _, err := s.RegisterBucket(ctx, name); {
-	case foci.KindOf(err) == foci.PreconditionFailed:
-		return errExists(name)
-	case err != nil:
-		return err
-	}
-	if _, err := ApplyDefaults(ctx, cl, name, o.Why); err != nil { // The reads may have fetched a layout in which the name needs an entry.
-		return UndoCreation(ctx, cl, name, o.Why, err)
-	}
-	return nil
 }
 
 func errExists(name string) error {

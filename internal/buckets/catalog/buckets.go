@@ -49,7 +49,7 @@ func (c *Catalog) Exists(ctx context.Context, name string) bool {
 func (c *Catalog) HasBucket(ctx context.Context, name string) (bool, error) {
 	if key, known := c.seen.Get(name, c.now()); known && !c.session.Client().HasBucket(name) {
 		for _, n := range []foci.Name{bucketRecord(name), {Bucket: name, Key: key}} {
-			if _, err := c.session.Stat(ctx, n); err == nil {
+			if info, err := c.session.Stat(ctx, n); err == nil && (n.Bucket == name || info.Size == 0) { // A marker with content is pending.
 				return true, nil
 			}
 		}
@@ -61,14 +61,18 @@ func (c *Catalog) HasBucket(ctx context.Context, name string) (bool, error) {
 // implicitly by its first object would vanish with its last object and leave its settings to the next
 // bucket of that name. pinBucket bypasses the cache, which may still list a removed bucket.
 func (c *Catalog) pinBucket(ctx context.Context, bucket string) error {
-	if _, err := c.session.Stat(ctx, bucketRecord(bucket)); foci.KindOf(err) != foci.NotFound {
+	o := client.PutOptions{IfAbsent: true}
+	switch marker, err := c.session.Stat(ctx, bucketRecord(bucket)); {
+	case err == nil && marker.Size > 0: // Settings refer to the marker's version, so a pending marker must become final first.
+		o = client.PutOptions{IfVersion: marker.Version, Meta: client.Meta(marker.Meta)}
+	case foci.KindOf(err) != foci.NotFound:
 		return err
 	}
 	c.buckets.Forget(bucket)
 	if err := c.RequireBucket(ctx, bucket); err != nil {
 		return err
 	}
-	_, err := c.session.Put(ctx, bucketRecord(bucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
+	_, err := c.session.Put(ctx, bucketRecord(bucket), strings.NewReader(""), 0, o)
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return nil
 	}

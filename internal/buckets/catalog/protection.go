@@ -85,7 +85,18 @@ func (c *Catalog) CheckSettings(ctx context.Context, e Editor, bucket string, s 
 	if _, err := c.StatBucket(ctx, bucket); err != nil { // The reads refresh an outdated layout.
 		return o, err
 	}
-	b := c.layout().Buckets[bucket]
+	return c.checkSettings(ctx, e, bucket, c.layout().Buckets[bucket], s)
+}
+
+// CheckNewSettings is like [Catalog.CheckSettings] for a bucket that is about to be created.
+func (c *Catalog) CheckNewSettings(ctx context.Context, e Editor, bucket string, s client.BucketSettings) (peer.Options, error) {
+	if e.IsAdmin() {
+		return peer.Options{}, nil
+	}
+	return c.checkSettings(ctx, e, bucket, layout.Bucket{}, s)
+}
+
+func (c *Catalog) checkSettings(ctx context.Context, e Editor, bucket string, b layout.Bucket, s client.BucketSettings) (o peer.Options, err error) {
 	changes, err := changesOf(s)
 	if err != nil {
 		return o, err

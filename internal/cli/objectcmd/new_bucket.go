@@ -2,6 +2,7 @@ package objectcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -9,7 +10,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/operate/provision"
 )
 
 // bucketIsMissing reports whether a bucket is known not to exist, so that a write would create it. A write
@@ -43,7 +43,10 @@ func prepareBucket(ctx context.Context, s *client.Session, bucket string) (isNew
 	}
 	ctx, cancel := context.WithTimeout(client.WithTrace(ctx, 0), creationTimeout)
 	defer cancel()
-	isNew, err = provision.CreateBucket(ctx, s, bucket, command.Invocation())
+	_, err = s.MakeBucket(ctx, bucket, client.BucketSpec{Why: command.Invocation()})
+	if errors.Is(err, client.ErrBucketExists) {
+		return false, nil
+	}
 	// Without the right to create the bucket, let the write use an earlier default, which is still a valid redundancy.
 	// The exception is a wide default code, which raises the default replicas to as many as 13.
 	if foci.KindOf(err) == foci.Denied && !l.Buckets[bucket].Removed && !l.NewPlacement().Code.IsWide() {
@@ -58,7 +61,7 @@ func prepareBucket(ctx context.Context, s *client.Session, bucket string) (isNew
 	if err != nil {
 		return false, fmt.Errorf("create bucket %s with the default redundancy: %w", bucket, err)
 	}
-	return isNew, nil
+	return true, nil
 }
 
 const creationTimeout = 30 * time.Second

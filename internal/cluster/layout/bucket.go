@@ -95,6 +95,9 @@ type Creating struct {
 	Export *Export `json:"export,omitempty"`
 
 	Compression Compression `json:"compression,omitempty"`
+
+	// Settings is applied when the creation ends. It is never modified.
+	Settings *BucketChange `json:"settings,omitempty"`
 }
 
 // isCoded reports whether a bucket is being created with an erasure code. The receiver may be nil.

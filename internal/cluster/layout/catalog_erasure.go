@@ -85,6 +85,11 @@ type NewBucket struct {
 	Replicas int
 	// Compression is the new bucket's setting. If it is empty, [Catalog.DefaultCompression] applies.
 	Compression Compression
+	// Settings is applied in the layout change that makes the bucket usable. It may be nil.
+	Settings *BucketChange
+	// KeepPlacement leaves the name on its present groups and code, so that its tombstones need not be gone. The caller must
+	// have given the name the placement that the other fields describe.
+	KeepPlacement bool
 }
 
 // refuseRecoding returns the error for a change of the code or the groups of a bucket that has shards.

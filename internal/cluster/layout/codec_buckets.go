@@ -138,6 +138,8 @@ type fileCreating struct {
 	Export *Export `json:"export"`
 
 	Compression Compression `json:"compression"`
+
+	Settings *BucketChange `json:"settings"`
 }
 
 func (f *fileBucket) bucket() Bucket {
@@ -159,7 +161,7 @@ func (f *fileBucket) bucket() Bucket {
 	}
 	if c := f.Creating; c != nil {
 		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, HistoryLimit: c.HistoryLimit, FileSystem: c.FileSystem, Erasure: c.Erasure, ErasureMinSize: c.ErasureMinSize}
-		b.Creating.Export = c.Export
+		b.Creating.Export, b.Creating.Settings = c.Export, c.Settings
 		b.Creating.Compression = c.Compression
 		b.Creating.FixedReplicas = c.FixedReplicas
 	}

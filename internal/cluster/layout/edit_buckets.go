@@ -30,18 +30,87 @@ type BucketEditor struct {
 // EditBuckets returns the [BucketEditor] whose edits start from l.
 func (l *Layout) EditBuckets() BucketEditor { return BucketEditor{base: l} }
 
-// Create is like [BucketEditor.CreateBucket] or [BucketEditor.CreateFileSystem], and also gives the bucket its erasure coding
+// Create returns a layout in which a bucket has everything that n describes, or is in the state Creating with all of it
+// pending. No layout lets the bucket accept a write with only a part of n.
+func (ed BucketEditor) Create(n *NewBucket) (*Layout, error) {
+	if err := cmp.Or(n.Compression.Check(), ed.base.CheckMinSize(n.Name, n.ErasureMinSize, ed.base.PlacementFor(n), n.FileSystem)); err != nil {
+		return nil, err
+	}
+	place := ed.place
+	if n.KeepPlacement {
+		place = ed.keepPlacement
+	}
+	created, err := place(n)
+	if err != nil || n.Settings == nil {
+		return created, err
+	}
+	if n.Settings.Name != n.Name {
+		return nil, foci.Errorf(foci.Invalid, "bucket %s: the settings belong to another bucket", foci.Clip(n.Name))
+	}
+	next := draft{created}
+	if c := next.Buckets[n.Name].Creating; c != nil {
+		c.Settings = n.Settings
+		if _, err := created.EditBuckets().DecideBucket(n.Name, true); err != nil { // Invalid settings would block the decision.
+			return nil, err
+		}
+	} else if err := next.changeBucket(n.Settings); err != nil {
+		return nil, err
+	}
+	return next.validated()
+}
+
+// keepPlacement gives a new bucket an entry that has nothing of the name's former entry but the placement and
+// [Bucket.Since]. A new Since would make backends drop the name's tombstones.
+func (ed BucketEditor) keepPlacement(n *NewBucket) (*Layout, error) {
+	if err := ed.checkNewName(n.Name); err != nil {
+		return nil, err
+	}
+	next, scheme := newDraft(ed.base), ed.base.SchemeOf(n.Name)
+	old, isResized := next.entryOf(n.Name), false
+	if scheme.IsCoding() && (n.ErasureMinSize != 0 || n.FileSystem || !old.FollowsDefault) {
+		resized := scheme.WithMinSize(cmp.Or(uint32(n.ErasureMinSize), erasure.DefaultMinSize(scheme.Code, n.FileSystem)))
+		scheme, isResized = resized, resized.Threshold() != scheme.Threshold()
+	}
+	if n.FileSystem || n.Replicas > 0 || isResized {
+		if err := ed.base.checkSubject(n.Name); err != nil {
+			return nil, err
+		}
+		old = next.ownEntryOf(n.Name)
+	}
+	next.setBucket(n.Name, Bucket{
+		Groups: old.Groups, FollowsDefault: old.FollowsDefault, Erasure: old.Erasure, Since: old.Since,
+		FixedReplicas: n.Replicas > 0, HistoryLimit: n.HistoryLimit, FileSystem: n.FileSystem, Compression: ed.base.CompressionFor(n.Compression),
+	})
+	if (next.RegroupOf(n.Name) == nil) != (ed.base.RegroupOf(n.Name) == nil) { // The bucket would join or leave the change halfway.
+		return nil, next.Regroup.refusal("bucket " + n.Name)
+	}
+	if isResized {
+		next.setScheme(n.Name, scheme)
+	}
+	next.switchSettings()
+	return next.validated()
+}
+
+// Vacate gives a name the entry of a removed bucket, with the placement that the name already has. A conversion of that
+// entry moves the name's tombstones without making the bucket exist.
+func (ed BucketEditor) Vacate(name string) (*Layout, error) {
+	if err := ed.checkNewName(name); err != nil {
+		return nil, err
+	}
+	next := newDraft(ed.base)
+	b := next.entryOf(name)
+	b.clearSettings()
+	b.Removed, b.Implicit = true, false
+	next.setBucket(name, b)
+	return next.validated()
+}
+
+// place is like [BucketEditor.CreateBucket] or [BucketEditor.CreateFileSystem], and also gives the bucket its erasure coding
 // and its compression.
-func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
+func (ed BucketEditor) place(n *NewBucket) (created *Layout, err error) {
 	p, old := ed.base.PlacementFor(n), ed.base.SchemeOf(n.Name)
 	ed.isCoded, ed.isFixed, ed.follows = p.IsCoded(), n.Replicas > 0, ed.base.staysFollower(n, p)
 	ed.compression = ed.base.CompressionFor(n.Compression)
-	if err := n.Compression.Check(); err != nil {
-		return nil, err
-	}
-	if err := ed.base.CheckMinSize(n.Name, n.ErasureMinSize, p, n.FileSystem); err != nil {
-		return nil, err
-	}
 	if n.FileSystem {
 		created, err = ed.CreateFileSystem(n.Name, p.Groups)
 	} else {
@@ -90,21 +159,9 @@ func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 // or reads an object of the bucket. [BucketEditor.DecideBucket] ends that state.
 func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *HistoryLimit) (*Layout, error) {
 	next := newDraft(ed.base)
-	existing, known := next.Buckets[name]
-	where := "bucket " + foci.Clip(name)
-	switch {
-	case rights.IsReserved(name):
-		return nil, refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another name")
-	case existing.Creating != nil:
-		return nil, refuse(foci.Busy, where, "the bucket is already being created", "run foci bucket stat to see what the creation is waiting for, or foci bucket rm to cancel the creation")
-	case existing.Export != nil:
-		return nil, refuse(foci.Invalid, where, "the bucket already exists, as an export of file system "+existing.Export.FileSystem, "use another name, or first remove the export with foci fs export rm")
-	case known && existing.hasOwnSettings() && !ed.base.IsPinned(name):
-		return nil, refuse(foci.Invalid, where, "the bucket already exists", "use another name, or change the bucket with foci bucket set")
-	case known && existing.hasOwnSettings():
-		return nil, refuse(foci.Invalid, where, "the bucket already exists, on groups "+GroupList(next.configuredGroups(name)), "use another name, or first remove the bucket with foci bucket rm")
-	case !known && len(next.Buckets) >= MaxBuckets:
-		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets including removed ones, which is the limit", "do not create the bucket explicitly: storing its first object creates it")
+	existing, where := next.Buckets[name], "bucket "+foci.Clip(name)
+	if err := ed.checkNewName(name); err != nil {
+		return nil, err
 	}
 	have, isFollower := next.configuredGroups(name), ed.base.IsFollower(name)
 	if isFollower && len(groups) == 0 {
@@ -146,6 +203,27 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *History
 	}
 	next.setBucket(name, b)
 	return next.validated()
+}
+
+// checkNewName fails if the layout cannot get a new bucket of this name.
+func (ed BucketEditor) checkNewName(name string) error {
+	existing, known := ed.base.Buckets[name]
+	where := "bucket " + foci.Clip(name)
+	switch {
+	case rights.IsReserved(name):
+		return refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another name")
+	case existing.Creating != nil:
+		return refuse(foci.Busy, where, "the bucket is already being created", "run foci bucket stat to see what the creation is waiting for, or foci bucket rm to cancel the creation")
+	case existing.Export != nil:
+		return refuse(foci.Invalid, where, "the bucket already exists, as an export of file system "+existing.Export.FileSystem, "use another name, or first remove the export with foci fs export rm")
+	case known && existing.hasOwnSettings() && !ed.base.IsPinned(name):
+		return refuse(foci.Invalid, where, "the bucket already exists", "use another name, or change the bucket with foci bucket set")
+	case known && existing.hasOwnSettings():
+		return refuse(foci.Invalid, where, "the bucket already exists, on groups "+GroupList(ed.base.configuredGroups(name)), "use another name, or first remove the bucket with foci bucket rm")
+	case !known && len(ed.base.Buckets) >= MaxBuckets:
+		return refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets including removed ones, which is the limit", "do not create the bucket explicitly: storing its first object creates it")
+	}
+	return nil
 }
 
 // CreateFileSystem is like [BucketEditor.CreateBucket], and marks the new bucket as a file system. The caller
@@ -192,6 +270,11 @@ func (ed BucketEditor) DecideBucket(name string, empty bool) (*Layout, error) {
 			next.setScheme(name, scheme.WithMinSize(c.ErasureMinSize))
 		} else if ed.base.SchemeOf(name) != nil {
 			next.switchSettings()
+		}
+		if c.Settings != nil {
+			if err := next.changeBucket(c.Settings); err != nil {
+				return nil, err
+			}
 		}
 	case !b.hasOwnSettings():
 		b.Creating = nil

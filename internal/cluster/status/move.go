@@ -164,6 +164,12 @@ type BucketRequest struct {
 	Replicas int `json:"replicas,omitempty"`
 	// Compression is empty to use the default.
 	Compression layout.Compression `json:"compression,omitempty"`
+	// Settings holds the versioning, object lock, encryption and quota with which the bucket begins, or is nil.
+	Settings *layout.BucketChange `json:"settings,omitempty"`
+	// KeepPlacement leaves the name on its present groups and code; see [layout.NewBucket].
+	KeepPlacement bool `json:"keep_placement,omitempty"`
+	// Vacate creates no bucket, and excludes all other settings; see [layout.BucketEditor.Vacate].
+	Vacate bool `json:"vacate,omitempty"`
 	// Export creates the bucket as an export, and excludes all other settings.
 	Export *layout.Export `json:"export,omitempty"`
 	// IsExport reports whether the bucket to remove is an export.

@@ -94,26 +94,11 @@ func (b *personBuckets) Create(ctx context.Context, name string, c *bucketadmin.
 	if err := b.Authorize(ctx, "CreateBucket", name); err != nil {
 		return err
 	}
-	s := b.native.Session
-	marker, err := s.RegisterBucket(ctx, name)
-	if foci.KindOf(err) == foci.PreconditionFailed {
+	_, err := b.native.Session.MakeBucket(ctx, name, client.BucketSpec{Why: c.Why})
+	b.visit.catalog.ForgetBucket(name)
+	if errors.Is(err, client.ErrBucketExists) {
 		return foci.Errorf(foci.PreconditionFailed, "bucket %s already exists; choose another name", name)
 	}
-	if err != nil {
-		return err
-	}
-	b.visit.catalog.ForgetBucket(name)
-	tried, err := bucketadmin.ApplyDefaults(ctx, s.Client(), name, c.Why)
-	if err == nil {
-		return nil
-	}
-	// Undo the creation, so that the person can try again. The first error is the one to report.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
-	defer cancel()
-	if tried && s.Client().HasBucket(name) {
-		_ = s.Client().RemoveBucket(ctx, name, client.BucketOptions{Why: c.Why})
-	}
-	_ = b.visit.catalog.RemoveRecord(ctx, name, marker)
 	return err
 }
 

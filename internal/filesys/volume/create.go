@@ -165,8 +165,8 @@ func ensureBucket(ctx context.Context, c *client.Client, bucket string, o *Creat
 // refuseOrdinaryBucket fails if a marker object shows that an ordinary bucket has the name. The keepers cannot detect
 // that conflict, because such a bucket has no entry in the layout.
 func refuseOrdinaryBucket(ctx context.Context, c *client.Client, bucket string) error {
-	switch _, err := session(c).Stat(ctx, reserved.Name(reserved.Marker, bucket)); {
-	case err == nil && !c.HasBucket(bucket): // The read has refreshed an outdated layout.
+	switch marker, err := session(c).Stat(ctx, reserved.Name(reserved.Marker, bucket)); {
+	case err == nil && marker.Size == 0 && !c.HasBucket(bucket): // The read has refreshed an outdated layout.
 		return &foci.Error{Kind: foci.Invalid, Where: "bucket " + bucket, Msg: "the bucket already exists", Fix: "use another name, or first remove the bucket with foci bucket rm"}
 	case err == nil, foci.KindOf(err) == foci.NotFound, foci.KindOf(err) == foci.Denied: // The creation reports the missing right.
 		return nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -209,17 +210,11 @@ func (b *bucket) open(ctx context.Context) (err error) {
 
 // create creates the bucket as S3's CreateBucket does.
 func (b *bucket) create(ctx context.Context) error {
-	marker, err := b.session.RegisterBucket(ctx, b.to)
-	if err != nil {
-		if foci.KindOf(err) == foci.PreconditionFailed { // Another client was first.
-			return nil
-		}
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, layoutPatience)
 	defer cancel()
-	if _, err = bucketadmin.ApplyDefaults(ctx, b.session.Client(), b.to, b.Why); err != nil {
-		_ = b.catalog.RemoveRecord(context.WithoutCancel(ctx), b.to, marker) // The next run must create the bucket again.
+	_, err := b.session.MakeBucket(ctx, b.to, client.BucketSpec{Why: b.Why})
+	if errors.Is(err, client.ErrBucketExists) { // Another client was first.
+		return nil
 	}
 	return err
 }

@@ -54,9 +54,16 @@ func (t *fociTarget) Prepare(ctx context.Context) (notes []string, err error) {
 	if bucket == t.src.Bucket && isSameCluster(t.src.Client, t.dst) {
 		return nil, withFix(foci.Errorf(foci.Invalid, "the destination is bucket %s itself", bucket), "choose another cluster or another bucket")
 	}
+	spec := client.BucketSpec{Versioning: source.Versioning, ObjectLock: source.ObjectLock, Why: fociWhy} // The default retention protects the writes after a failover.
+	if t.spec.isTrial {
+		spec.Versioning = client.VersioningOff
+	}
+	if spec.Encryption, notes, err = t.chooseEncryption(ctx, source.Encryption); err != nil {
+		return nil, err
+	}
 	exists, err := t.session.BucketExists(ctx, bucket)
 	if err == nil && !exists {
-		_, err = t.session.RegisterBucket(ctx, bucket)
+		_, err = t.session.MakeBucket(ctx, bucket, spec)
 	}
 	if err != nil {
 		return nil, err
@@ -68,15 +75,6 @@ func (t *fociTarget) Prepare(ctx context.Context) (notes []string, err error) {
 		if !t.spec.Adopt {
 			return nil, ErrOtherData(bucket, first.Key)
 		}
-	}
-	if notes, err = t.prepareEncryption(ctx, source.Encryption, !exists); err != nil {
-		return nil, err
-	}
-	if !exists && source.ObjectLock != nil { // The default retention protects the writes after a failover.
-		err = t.dst.SetBucket(ctx, bucket, client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: source.ObjectLock, Why: fociWhy})
-	}
-	if err != nil {
-		return nil, err
 	}
 	if err := t.Check(ctx); err != nil {
 		return nil, err

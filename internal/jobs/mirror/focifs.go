@@ -41,7 +41,10 @@ func (t *fileSystemTarget) Prepare(ctx context.Context) (notes []string, err err
 	if err := t.replica.Prepare(ctx, t.src.Client, t.src.Bucket, t.options.Adopt); err != nil {
 		return nil, err
 	}
-	notes, err = t.prepareEncryption(ctx, source, t.cluster.Bucket(t.options.Bucket).Encryption.IsZero())
+	e, notes, err := t.chooseEncryption(ctx, source)
+	if e != nil && t.cluster.Bucket(t.options.Bucket).Encryption.IsZero() {
+		err = t.cluster.SetBucket(ctx, t.options.Bucket, client.BucketSettings{Encryption: e, Why: fociWhy})
+	}
 	if !t.options.Delete {
 		notes = append(notes, fmt.Sprintf("the destination keeps every snapshot until it has %d, and then thins out the snapshots that are closest in time", fsreplica.MaxKept))
 	}

@@ -73,21 +73,19 @@ func (k *fociKeys) has(ctx context.Context, key string) (bool, error) {
 // skips reports whether an error means that the mirror leaves out an encrypted object.
 func (k *fociKeys) skips(err error) bool { return k.options.SkipEncrypted && errors.Is(err, errNoKey) }
 
-// prepareEncryption makes sure that the destination can store the objects of a source with the given default
-// encryption. A new bucket gets a default too, which protects the writes after a failover.
-func (k *fociKeys) prepareEncryption(ctx context.Context, source client.Encryption, isNew bool) (notes []string, err error) {
+// chooseEncryption makes sure that the destination can store the objects of a source with the given default
+// encryption. It returns the default for a new bucket, which protects the writes after a failover, or nil.
+func (k *fociKeys) chooseEncryption(ctx context.Context, source client.Encryption) (_ *client.Encryption, notes []string, err error) {
 	e, err := k.encryptionFor(ctx, source)
 	switch {
 	case source.IsZero():
-		return nil, nil
+		return nil, nil, nil
 	case k.skips(err):
-		return []string{"the destination has no master key, so encrypted objects are left out"}, nil
+		return nil, []string{"the destination has no master key, so encrypted objects are left out"}, nil
 	case err != nil:
-		return nil, err
+		return nil, nil, err
 	case e.IsZero():
-		return []string{"the destination has no master key, so encrypted objects are stored there in plain text"}, nil
-	case isNew:
-		err = k.cluster.SetBucket(ctx, k.options.Bucket, client.BucketSettings{Encryption: &e, Why: fociWhy})
+		return nil, []string{"the destination has no master key, so encrypted objects are stored there in plain text"}, nil
 	}
-	return nil, err
+	return &e, nil, nil
 }

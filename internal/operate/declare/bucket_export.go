@@ -92,7 +92,7 @@ func (b *bucketChange) planNewExport(ctx context.Context) error {
 		return b.refuse("export", "the name has objects, tombstones of removed objects, or settings in the layout: choose another name")
 	case b.isNew():
 		b.add(preparing, func(ctx context.Context) error {
-			_, err := b.p.session.RegisterBucket(ctx, b.name)
+			_, err := b.p.session.MakeBucket(ctx, b.name, client.BucketSpec{ForExport: true, AdminsPublish: true})
 			return err
 		})
 	default: // An interrupted run can leave an empty bucket in place of the export.

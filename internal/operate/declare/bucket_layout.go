@@ -3,6 +3,8 @@ package declare
 import (
 	"cmp"
 	"context"
+	"errors"
+	"net/url"
 	"slices"
 	"time"
 
@@ -14,9 +16,9 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/identity/account"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/throttle"
 	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
@@ -74,35 +76,73 @@ func (b *bucketChange) planPlacement(ctx context.Context) error {
 	return err
 }
 
+// planCreation plans the creation of a bucket with its placement, its other settings in the layout and its tags. The later
+// steps of the plan find these settings in place. Settings that grant access follow in their phase.
 func (b *bucketChange) planCreation(ctx context.Context, groups []foci.Group) error {
-	cl, c := b.p.cl, &bucketadmin.Creation{}
-	c.BucketOptions = client.BucketOptions{
-		Groups: groups, Replicas: b.next.Replicas, Erasure: b.next.Erasure, ErasureMinSize: int64(b.next.ErasureMinSize), AcceptLowerRedundancy: true, Why: b.p.why,
+	cl, n := b.p.cl, &b.next
+	spec := client.BucketSpec{
+		Groups: groups, Replicas: n.Replicas, Erasure: n.Erasure, ErasureMinSize: int64(n.ErasureMinSize), AcceptLowerRedundancy: true,
+		Why: b.p.why, AdminsPublish: n.Publishers != reserved.WritersPublish,
 	}
-	if h := b.next.History; h != nil {
-		c.Retention = &client.Retention{Versions: h.Versions, Age: time.Duration(h.Age)}
+	if h := n.History; h != nil {
+		spec.Retention = &client.Retention{Versions: h.Versions, Age: time.Duration(h.Age)}
 	}
-	// A bucket without a placement of its own is created as in S3, and needs no entry in the layout.
-	replicated := bucketlayout.DefaultErasureOf(cl) == nil && cl.Bucket(b.name).Erasure == nil
-	plain := groups == nil && c.Replicas == 0 && c.Retention == nil && c.ErasureMinSize == 0 && (c.Erasure == "" || c.Erasure == off && replicated)
+	if spec.Erasure == off && groups == nil && bucketlayout.DefaultErasureOf(cl) == nil {
+		spec.Erasure = "" // A bucket with the default placement needs no entry in the layout.
+	}
+	trial := spec // The plan's other steps validate the remaining settings, and name the field at fault.
+	trial.DryRun = true
 	b.add(preparing, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, b.p.options.Timeout)
 		defer cancel()
-		if !plain {
-			return bucketadmin.Create(ctx, cl, b.name, c)
+		if err := b.addSettings(&spec); err != nil {
+			return err
 		}
-		created, err := provision.CreateBucket(ctx, b.p.session, b.name, b.p.why)
-		if err == nil && !created && b.p.partial {
+		switch _, err := b.p.session.MakeBucket(ctx, b.name, spec); {
+		case !errors.Is(err, client.ErrBucketExists):
+			return err
+		case b.p.partial || hasPlacement(&spec):
 			return errExists(b.id)
 		}
-		return err
+		return nil
 	})
-	if err := b.p.warnAboutGrants(ctx, b.entry); err != nil || plain {
+	if err := b.p.warnAboutGrants(ctx, b.entry); err != nil || !hasPlacement(&spec) {
 		return err
 	}
-	trial := *c
-	trial.DryRun = true
-	return b.fail("", bucketadmin.Create(ctx, cl, b.name, &trial))
+	_, err := b.p.session.MakeBucket(ctx, b.name, trial)
+	return b.fail("", err)
+}
+
+func hasPlacement(s *client.BucketSpec) bool {
+	return s.Groups != nil || s.Replicas != 0 || s.Retention != nil || s.ErasureMinSize != 0 || s.Erasure != ""
+}
+
+// addSettings adds the validated settings of a new bucket to its specification.
+func (b *bucketChange) addSettings(spec *client.BucketSpec) (err error) {
+	n := &b.next
+	if n.Versioning != off {
+		spec.Versioning = client.Versioning(n.Versioning)
+	}
+	if n.ObjectLock {
+		if spec.ObjectLock, err = bucketadmin.ParseRetention(n.DefaultRetention); err != nil {
+			return err
+		}
+	}
+	if n.Encryption != b.old.Encryption {
+		spec.Encryption = &client.Encryption{Key: n.Encryption}
+	}
+	if n.Compress != b.old.Compress {
+		spec.Compression = client.Compression(n.Compress)
+	}
+	if n.Quota != (quota{}) {
+		spec.Quota = &client.Quota{Bytes: int64(n.Quota.Bytes), Objects: n.Quota.Objects}
+	}
+	tags := url.Values{}
+	for key, value := range n.Tags {
+		tags.Set(key, value)
+	}
+	spec.Records, err = catalog.NewRecords(tags, "", nil)
+	return err
 }
 
 // warnAboutGrants warns if any grants refer to the name of a new or removed bucket.

@@ -3,12 +3,12 @@ package provision
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
@@ -138,42 +138,16 @@ func (b *Bucket) changeRedundancy(ctx context.Context, cl *client.Client, last B
 	return err
 }
 
-// CreateBucket creates a bucket as the S3 call CreateBucket does, unless the bucket exists. If the created result is
-// true and there is an error, the bucket may lack the default erasure code. The reason argument is recorded in the
-// layout's history.
-func CreateBucket(ctx context.Context, s *client.Session, name, reason string) (created bool, err error) {
-	switch _, err := s.RegisterBucket(ctx, name); {
-	case foci.KindOf(err) == foci.PreconditionFailed:
-		return false, nil
-	case err != nil:
-		return false, err
-	}
-	inherits := peer.Of(s.Client()).Layout().InheritsPlacement(name)
-	_, err = bucketadmin.ApplyDefaults(ctx, s.Client(), name, reason)
-	if err != nil && inherits { // Undo the creation, because the bucket could be less safe than a bucket with the default replicas.
-		return false, bucketadmin.UndoCreation(ctx, s.Client(), name, reason, err)
-	}
-	return true, err
-}
-
 func (a applier) createBucket(ctx context.Context, b *Bucket) error {
-	name := b.Name
-	if b.Replicas != 0 || b.Erasure != "" {
-		if exists, err := a.session.BucketExists(ctx, name); err != nil || exists {
-			return err
-		}
-		o := client.BucketOptions{Replicas: b.Replicas, Erasure: b.Erasure, ErasureMinSize: int64(b.ErasureMinSize), AcceptLowerRedundancy: true, Why: why}
-		return a.session.Client().CreateBucket(ctx, name, o)
+	spec := client.BucketSpec{Replicas: b.Replicas, Erasure: b.Erasure, ErasureMinSize: int64(b.ErasureMinSize), AcceptLowerRedundancy: true, Why: why}
+	_, err := a.session.MakeBucket(ctx, b.Name, spec)
+	if errors.Is(err, client.ErrBucketExists) {
+		return nil
 	}
-	created, err := CreateBucket(ctx, a.session, name, why)
-	if !created {
-		return err
+	if err == nil {
+		a.log.Info("created a declared bucket", "bucket", b.Name)
 	}
-	a.log.Info("created a declared bucket", "bucket", name)
-	if err != nil {
-		a.log.Warn("the new bucket may lack the default erasure code; set the code with foci bucket set --erasure", "bucket", name, "err", err)
-	}
-	return nil
+	return err
 }
 
 // changesSince returns the settings in which b differs from an earlier declaration.

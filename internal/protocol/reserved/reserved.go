@@ -20,7 +20,8 @@ var JobDefinitions = foci.Name{Bucket: JobBucket, Key: "definitions"}
 // A bucket has at most one record with each of these key prefixes. The record's key is the prefix
 // followed by the bucket's name.
 const (
-	// Marker is an empty record that keeps a bucket in existence while it has no objects.
+	// Marker is an empty record that keeps a bucket in existence while it has no objects. A marker with content is the
+	// claim of an unfinished creation, and does not make its bucket exist.
 	Marker = "bucket/"
 
 	ACL               = "acl/"

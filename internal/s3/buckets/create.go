@@ -12,8 +12,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/s3/objlock"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3proto/iam"
@@ -52,27 +52,43 @@ func (h Handlers) Create() error {
 	if err := h.authorizeSettings(tags, acl); err != nil {
 		return err
 	}
-	// If several clients create the bucket concurrently, only the winner stores its settings.
-	marker, err := h.Session.RegisterBucket(h.Req.Context(), h.Req.Bucket)
-	if foci.KindOf(err) == foci.PreconditionFailed {
+	spec := client.BucketSpec{Why: "S3 CreateBucket " + h.Req.Bucket}
+	if spec.Records, err = catalog.NewRecords(tags, owns, acl); err != nil {
+		return err
+	}
+	session := h.Session
+	if strings.EqualFold(h.Req.HTTP.Header.Get(objlock.BucketHeader), "true") {
+		spec.ObjectLock = &client.BucketLock{}
+		settings := client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: spec.ObjectLock}
+		o, err := h.Catalog.CheckNewSettings(h.Req.Context(), h.Access, h.Req.Bucket, settings)
+		if err != nil {
+			return err
+		}
+		session = peer.With(session, o)
+	}
+	ctx, cancel := context.WithTimeout(h.Req.Context(), creationTimeout)
+	defer cancel()
+	_, err = session.MakeBucket(ctx, h.Req.Bucket, spec)
+	h.Catalog.ForgetBucket(h.Req.Bucket) // Another gateway may also just have changed a setting.
+	switch kind := foci.KindOf(err); {
+	case err == nil:
+		return h.answerCreated()
+	case errors.Is(err, client.ErrBucketExists):
 		return h.createAgain(tags, acl)
-	}
-	if errors.Is(err, foci.ErrQuotaExceeded) {
+	case errors.Is(err, foci.ErrQuotaExceeded):
 		return s3err.TooManyBuckets.OverQuota(err)
-	}
-	if err != nil {
+	case s3err.IsFull(err):
 		return err
+	case kind == foci.TooLarge: // The layout is full, so a retry cannot help.
+		return s3err.TooManyBuckets.With("%s", err.Error())
+	case kind == foci.Unreachable, kind == foci.OutcomeUnknown, ctx.Err() != nil:
+		return s3err.ServiceUnavailable.With("%s", err.Error())
 	}
-	h.Catalog.ForgetBucket(h.Req.Bucket)
-	if err = h.storeSettings(tags, owns, acl); err == nil {
-		err = h.changeLayout()
-	}
-	if err != nil {
-		_ = h.Catalog.RemoveRecord(context.WithoutCancel(h.Req.Context()), h.Req.Bucket, marker) // undo the creation, so that the client can retry
-		return err
-	}
-	return h.answerCreated()
+	return err
 }
+
+// creationTimeout limits how long a new bucket waits for the layout.
+const creationTimeout = 30 * time.Second
 
 // authorizeSettings fails if the request gives the new bucket a setting that the client would not be allowed to set in
 // a separate call.
@@ -102,7 +118,6 @@ func (h Handlers) authorizeSettings(tags url.Values, acl iam.ACL) error {
 // createAgain responds to CreateBucket for an existing bucket, and changes nothing. It succeeds, as in
 // AWS's us-east-1, unless the request asks for a setting that the bucket lacks.
 func (h Handlers) createAgain(tags url.Values, acl iam.ACL) error {
-	h.Catalog.ForgetBucket(h.Req.Bucket) // Another gateway may just have changed a setting.
 	lacks := func(setting string) *s3err.Fault {
 		return s3err.BucketOwned.With("You already own this bucket, but it lacks the requested %s. Nothing was changed. Configure the bucket, or choose another name.", setting)
 	}
@@ -157,58 +172,6 @@ func (h Handlers) readCreateBucket() (s3xml.NewBucket, error) {
 		return body, err
 	}
 	return body, in.Drain()
-}
-
-// storeSettings stores the settings of a new bucket.
-func (h Handlers) storeSettings(tags url.Values, owns string, acl iam.ACL) (err error) {
-	if len(tags) > 0 {
-		err = h.Catalog.StoreXML(h.Req.Context(), h.Req.Bucket, catalog.Tags, s3xml.NewTagging(tags))
-	}
-	if err == nil && owns != "" {
-		out := new(s3xml.Ownership)
-		out.Rule.ObjectOwnership = owns
-		err = h.Catalog.StoreXML(h.Req.Context(), h.Req.Bucket, catalog.Ownership, out)
-	}
-	if err == nil && acl != nil {
-		err = h.Catalog.StoreACL(h.Req.Context(), h.Req.Bucket, acl)
-	}
-	return err
-}
-
-// erasureTimeout limits how long a new bucket waits for the default erasure code.
-const erasureTimeout = 30 * time.Second
-
-// changeLayout applies the settings of a new bucket that are stored in the layout. One such setting is object lock. The
-// other is the default redundancy, if the bucket would not get that otherwise.
-func (h Handlers) changeLayout() error {
-	cl, why := h.Session.Client(), "S3 CreateBucket "+h.Req.Bucket
-	ctx, cancel := context.WithTimeout(h.Req.Context(), erasureTimeout)
-	defer cancel()
-	tried, err := bucketadmin.ApplyDefaults(ctx, cl, h.Req.Bucket, why)
-	switch {
-	case err == nil:
-		err = h.lockNewBucket()
-	case foci.KindOf(err) == foci.TooLarge: // The layout is full, so a retry cannot help.
-		err = s3err.TooManyBuckets.With("%s", err.Error())
-	default:
-		err = s3err.ServiceUnavailable.With("The bucket cannot get the cluster's default redundancy: %s", err.Error())
-	}
-	if err != nil && tried && cl.HasBucket(h.Req.Bucket) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), erasureTimeout)
-		defer cancel()
-		_ = cl.RemoveBucket(ctx, h.Req.Bucket, client.BucketOptions{Why: why}) // The caller reports the first error.
-	}
-	return err
-}
-
-// lockNewBucket enables versioning and object lock if CreateBucket asks for object lock.
-func (h Handlers) lockNewBucket() error {
-	if !strings.EqualFold(h.Req.HTTP.Header.Get(objlock.BucketHeader), "true") {
-		return nil
-	}
-	return h.Catalog.SetBucket(h.Req.Context(), h.Access, h.Req.Bucket, client.BucketSettings{
-		Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}, Why: "S3 CreateBucket " + h.Req.Bucket,
-	})
 }
 
 // bucketAccess reads the ACL and ownership of a new bucket from the headers. If the request has an
