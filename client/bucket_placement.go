@@ -39,7 +39,9 @@ func (k *creation) needsEntry() bool {
 		return true
 	case k.spec.ForExport || l.IsCreated(k.name):
 		return false
-	case l.InheritsPlacement(k.name) || entry.HistoryLimit != nil || entry.FixedReplicas:
+	case entry.Removed: // The entry describes the predecessor, and backups and checks would skip the new bucket.
+		return true
+	case l.InheritsPlacement(k.name):
 		return true
 	}
 	// The marker keeps an entry from being dropped later, but a drop in progress may miss the marker.

@@ -30,10 +30,11 @@ func (c *Cluster) Present() (Choice, error) {
 	return Choice{Redundancy: RedundancyOf(c.Layout.Layout), Usable: int64(c.usable(m, p)), Tolerance: c.tolerance(c.onHardware(m), p, c.Layout.TargetOf(""))}, nil
 }
 
-// Converts reports whether foci redundancy gives a bucket the default redundancy.
+// Converts reports whether foci redundancy gives an existing bucket the default redundancy. The bucket's entry may say
+// that it is removed, because a write can have created the bucket again.
 func Converts(l *layout.Snapshot, bucket string) bool {
 	b := l.Buckets[bucket]
-	return !b.Removed && b.Export == nil && !l.IsPinned(bucket) && (!b.FixedReplicas || l.SchemeOf(bucket) != nil)
+	return b.Export == nil && !l.IsPinned(bucket) && (!b.FixedReplicas || l.SchemeOf(bucket) != nil)
 }
 
 // Try predicts the result of foci redundancy. It fails if the cluster has too few disks.
@@ -62,7 +63,7 @@ func (c *Cluster) begin(r Redundancy) (t *trial, err error) {
 	}
 	var staying []layout.Placement
 	for name := range l.Buckets {
-		if p := l.TargetOf(name); !Converts(l, name) && !l.MovesWith(name, "") && !slices.ContainsFunc(staying, p.Equal) {
+		if p := l.TargetOf(name); (l.Buckets[name].Removed || !Converts(l, name)) && !l.MovesWith(name, "") && !slices.ContainsFunc(staying, p.Equal) {
 			staying = append(staying, p)
 		}
 	}
