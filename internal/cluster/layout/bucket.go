@@ -96,8 +96,17 @@ type Creating struct {
 
 	Compression Compression `json:"compression,omitempty"`
 
-	// Settings is applied when the creation ends. It is never modified.
-	Settings *BucketChange `json:"settings,omitempty"`
+	Settings PendingSettings `json:"settings,omitzero"`
+}
+
+// PendingSettings holds the fields of the same names that a [Bucket] gets when its creation ends.
+type PendingSettings struct {
+	Versioning  record.Versioning `json:"versioning,omitempty"`
+	ObjectLock  record.BucketLock `json:"object_lock,omitzero"`
+	Encryption  string            `json:"encryption,omitempty"`
+	Unencrypted bool              `json:"unencrypted,omitempty"`
+	Quota       Quota             `json:"quota,omitzero"`
+	ProtectedBy string            `json:"protected_by,omitempty"`
 }
 
 // isCoded reports whether a bucket is being created with an erasure code. The receiver may be nil.

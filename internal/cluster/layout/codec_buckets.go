@@ -139,7 +139,7 @@ type fileCreating struct {
 
 	Compression Compression `json:"compression"`
 
-	Settings *BucketChange `json:"settings"`
+	Settings PendingSettings `json:"settings"`
 }
 
 func (f *fileBucket) bucket() Bucket {

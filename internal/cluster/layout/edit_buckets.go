@@ -47,16 +47,21 @@ func (ed BucketEditor) Create(n *NewBucket) (*Layout, error) {
 	if n.Settings.Name != n.Name {
 		return nil, foci.Errorf(foci.Invalid, "bucket %s: the settings belong to another bucket", foci.Clip(n.Name))
 	}
-	next := draft{created}
-	if c := next.Buckets[n.Name].Creating; c != nil {
-		c.Settings = n.Settings
-		if _, err := created.EditBuckets().DecideBucket(n.Name, true); err != nil { // Invalid settings would block the decision.
+	pending, ready := created.Buckets[n.Name].Creating, created
+	if pending != nil { // Apply the settings to a trial, because invalid settings would block the decision.
+		if ready, err = created.EditBuckets().DecideBucket(n.Name, true); err != nil {
 			return nil, err
 		}
-	} else if err := next.changeBucket(n.Settings); err != nil {
+	}
+	if err := (draft{ready}).changeBucket(n.Settings); err != nil {
 		return nil, err
 	}
-	return next.validated()
+	if ready, err = (draft{ready}).validated(); err != nil || pending == nil {
+		return ready, err
+	}
+	b := ready.Buckets[n.Name]
+	pending.Settings = PendingSettings{b.Versioning, b.ObjectLock, b.Encryption, b.Unencrypted, b.Quota, b.ProtectedBy}
+	return created, nil
 }
 
 // keepPlacement gives a new bucket an entry that has nothing of the name's former entry but the placement and
@@ -261,6 +266,8 @@ func (ed BucketEditor) DecideBucket(name string, empty bool) (*Layout, error) {
 		next.Buckets[name] = Bucket{
 			Groups: c.Groups, HistoryLimit: c.HistoryLimit, Since: next.Epoch, FileSystem: c.FileSystem, Export: c.Export,
 			FixedReplicas: c.FixedReplicas, Compression: c.Compression,
+			Versioning: c.Settings.Versioning, ObjectLock: c.Settings.ObjectLock, Quota: c.Settings.Quota,
+			Encryption: c.Settings.Encryption, Unencrypted: c.Settings.Unencrypted, ProtectedBy: c.Settings.ProtectedBy,
 		}
 		if p := (Placement{c.Erasure, c.Groups}); p.IsCoded() {
 			scheme, err := newScheme(p)
@@ -271,10 +278,8 @@ func (ed BucketEditor) DecideBucket(name string, empty bool) (*Layout, error) {
 		} else if ed.base.SchemeOf(name) != nil {
 			next.switchSettings()
 		}
-		if c.Settings != nil {
-			if err := next.changeBucket(c.Settings); err != nil {
-				return nil, err
-			}
+		if c.Settings != (PendingSettings{}) {
+			next.switchSettings()
 		}
 	case !b.hasOwnSettings():
 		b.Creating = nil

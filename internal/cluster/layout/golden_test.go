@@ -26,7 +26,7 @@ var (
 )
 
 // laterGolden lists the golden layouts with the fields that formats 7 and 8 have added.
-var laterGolden = []string{"level7-conversion", "level7-defaults", "level7-gateways", "level7-protection", "level7-recovery", "level7-refill", "level8-encryption"}
+var laterGolden = []string{"level7-conversion", "level7-defaults", "level7-gateways", "level7-protection", "level7-recovery", "level7-refill", "level8-creation", "level8-encryption"}
 
 func TestGoldenEncoding(t *testing.T) {
 	for _, name := range slices.Concat(completeGolden, reducedGolden) {
