@@ -70,6 +70,14 @@ type BucketRecord struct {
 	Data []byte
 }
 
+// OrDefault returns the value of [BucketOptions.Encryption] that selects e, or the cluster's default if e is zero.
+func (e Encryption) OrDefault() *Encryption {
+	if e.IsZero() {
+		return nil
+	}
+	return &e
+}
+
 // MakeBucket creates a bucket from a complete specification, and returns the version of the record that marks the bucket as
 // existing. It requires administrator rights. If the bucket exists, MakeBucket fails with PreconditionFailed and
 // [ErrBucketExists]. A bucket with no options other than its records normally needs no change of the layout.

@@ -208,7 +208,7 @@ func (r *restoring) createPlaced(ctx context.Context, from, name string, plain c
 		return nil
 	}
 	saved, hasSettings := r.m.Settings[from]
-	present, isInherited := r.peer.Layout().TargetOf(name), r.peer.Layout().InheritsPlacement(name)
+	present, isInherited := r.peer.Layout().TargetOf(name), r.peer.Layout().Buckets[name].Removed
 	if saved.Implicit && !isInherited && saved.ErasureMinSize == 0 && present.Erasure() == cmp.Or(saved.Erasure, client.ErasureOff) {
 		return nil // The cluster's defaults give the bucket the saved redundancy, so it needs no layout entry.
 	}

@@ -57,33 +57,27 @@ func (r *restoring) createFileSystemBucket(ctx context.Context, from, name strin
 			return err
 		}
 	}
-	replicas := len(b.Groups)
-	if !b.Creating {
-		b.Groups = nil // The bucket keeps its groups, and follows a change of groups that is running.
-	}
-	o := client.BucketOptions{Groups: b.Groups}
-	if b.Automatic && b.FixedReplicas && b.Erasure == nil {
-		o = client.BucketOptions{Replicas: replicas}
+	var o client.BucketOptions
+	switch l := r.peer.Layout(); {
+	case b.Automatic && b.FixedReplicas && b.Erasure == nil:
+		o.Replicas = len(b.Groups)
+	case b.Creating:
+		o.Groups = b.Groups
+	case l.Buckets[name].Removed: // The bucket keeps its placement, or the target of a change that is running.
+		p := l.TargetOf(name)
+		o = client.BucketOptions{Groups: p.Groups, Erasure: p.Erasure(), AcceptLowerRedundancy: true}
 	}
 	if !existed {
 		o, b.Compression = r.placement(from), ""
 	}
-	o.FileSystem, o.Why = true, why
+	o.FileSystem, o.Quota, o.Encryption, o.Why = true, b.Quota, b.Encryption.OrDefault(), why
 	o.Compression = cmp.Or(b.Compression, client.CompressionOff) // Override the cluster's default. The saved setting is applied later.
 	err := c.CreateBucket(ctx, name, o)
 	if r.refusesPlacement(name, &o, err) {
-		err = c.CreateBucket(ctx, name, client.BucketOptions{FileSystem: true, Compression: o.Compression, Why: why})
+		o.Groups, o.Replicas, o.Erasure, o.ErasureMinSize = nil, 0, "", 0
+		err = c.CreateBucket(ctx, name, o)
 	}
-	if err != nil {
-		return err
-	}
-	if !b.Encryption.IsZero() {
-		return c.SetBucket(ctx, name, client.BucketSettings{Quota: b.Quota, Encryption: &b.Encryption, Why: why})
-	}
-	if b.Quota == nil {
-		return nil
-	}
-	return c.SetBucket(ctx, name, client.BucketSettings{Quota: b.Quota, Why: why})
+	return err
 }
 
 // loadFileSystem stores the intact objects of one unit in a bucket.

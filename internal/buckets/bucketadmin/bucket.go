@@ -48,10 +48,7 @@ type Creation struct {
 // Create creates a bucket for an administrator; see [client.Session.MakeBucket]. It fails with Invalid if the bucket exists.
 func Create(ctx context.Context, cl *client.Client, name string, c *Creation) error {
 	spec := client.BucketSpec{BucketOptions: c.BucketOptions, AdminsPublish: true}
-	spec.ObjectLock = cmp.Or(c.Lock, spec.ObjectLock)
-	if !c.Encryption.IsZero() {
-		spec.Encryption = &c.Encryption
-	}
+	spec.ObjectLock, spec.Encryption = cmp.Or(c.Lock, spec.ObjectLock), cmp.Or(c.Encryption.OrDefault(), spec.Encryption)
 	_, err := cl.Session(client.SessionOptions{}).MakeBucket(ctx, name, spec)
 	if errors.Is(err, client.ErrBucketExists) {
 		return errExists(name)

@@ -150,7 +150,7 @@ func (k *cloner) prepareBucket(ctx context.Context) (err error) {
 	} else {
 		err = c.CreateBucket(ctx, k.bucket, client.BucketOptions{
 			Groups: o.Groups, Replicas: o.Replicas, Erasure: o.Erasure, AcceptLowerRedundancy: o.AcceptLowerRedundancy, FileSystem: true, Why: why,
-			Compression: o.Compression,
+			Compression: o.Compression, Encryption: o.Encryption.OrDefault(),
 		})
 	}
 	if err == nil && o.Compression != "" && o.Compression != cmp.Or(c.Bucket(k.bucket).Compression, client.CompressionOff) {
@@ -158,11 +158,7 @@ func (k *cloner) prepareBucket(ctx context.Context) (err error) {
 		err = c.SetBucket(ctx, k.bucket, client.BucketSettings{Compression: o.Compression, Why: why})
 	}
 	if err == nil && (!o.Encryption.IsZero() || c.Bucket(k.bucket).Quota != nil) {
-		settings := client.BucketSettings{Quota: &client.Quota{}, Why: why}
-		if !o.Encryption.IsZero() {
-			settings.Encryption = &o.Encryption
-		}
-		err = c.SetBucket(ctx, k.bucket, settings)
+		err = c.SetBucket(ctx, k.bucket, client.BucketSettings{Quota: &client.Quota{}, Encryption: o.Encryption.OrDefault(), Why: why})
 	}
 	if err != nil {
 		return err

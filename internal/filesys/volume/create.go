@@ -84,10 +84,7 @@ func format(ctx context.Context, c *client.Client, bucket string, objects []moun
 	if err != nil {
 		return err
 	}
-	settings := client.BucketSettings{Quota: o.Quota, Why: "the settings of a new file system"}
-	if !o.Encryption.IsZero() {
-		settings.Encryption = &o.Encryption
-	}
+	settings := client.BucketSettings{Quota: o.Quota, Encryption: o.Encryption.OrDefault(), Why: "the settings of a new file system"}
 	if o.Compression != cmp.Or(c.Bucket(bucket).Compression, client.CompressionOff) { // An interrupted call created the bucket with different options.
 		settings.Compression = o.Compression
 	}
@@ -137,7 +134,7 @@ func ensureBucket(ctx context.Context, c *client.Client, bucket string, o *Creat
 		}
 		err := c.CreateBucket(ctx, bucket, client.BucketOptions{
 			Groups: o.Groups, Replicas: o.Replicas, Erasure: o.Erasure, AcceptLowerRedundancy: o.AcceptLowerRedundancy, FileSystem: true, Why: "a new file system",
-			Compression: o.Compression,
+			Compression: o.Compression, Encryption: o.Encryption.OrDefault(), Quota: o.Quota,
 		})
 		if foci.KindOf(err) != foci.Invalid {
 			return err

@@ -86,7 +86,7 @@ func (b *bucket) copyAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := b.open(ctx); err != nil {
+	if err := b.open(ctx, &want); err != nil {
 		return err
 	}
 	b.Progress.buckets.Add(1)
@@ -184,7 +184,7 @@ func (b *bucket) readEncryption(ctx context.Context) (client.Encryption, error) 
 }
 
 // open creates the bucket in Foci if necessary, and loads the history of its imports.
-func (b *bucket) open(ctx context.Context) (err error) {
+func (b *bucket) open(ctx context.Context, want *layoutSettings) (err error) {
 	b.target, err = b.session.StatBucket(ctx, b.to)
 	switch {
 	case foci.KindOf(err) != foci.NotFound:
@@ -192,7 +192,7 @@ func (b *bucket) open(ctx context.Context) (err error) {
 		b.reportf(Note, "bucket %s would be created", b.to)
 		err = nil
 	default:
-		if err = b.create(ctx); err == nil {
+		if err = b.create(ctx, want); err == nil {
 			b.target, err = b.session.StatBucket(ctx, b.to)
 		}
 	}
@@ -208,13 +208,20 @@ func (b *bucket) open(ctx context.Context) (err error) {
 	return err
 }
 
-// create creates the bucket as S3's CreateBucket does.
-func (b *bucket) create(ctx context.Context) error {
+// create creates the bucket with the source's versioning, object lock and default encryption.
+func (b *bucket) create(ctx context.Context, want *layoutSettings) error {
+	spec := client.BucketSpec{ObjectLock: want.lock, Encryption: want.encryption.OrDefault(), Why: b.Why}
+	if b.sourceVersioned && want.lock == nil {
+		spec.Versioning = want.versioning
+	}
 	ctx, cancel := context.WithTimeout(ctx, layoutPatience)
 	defer cancel()
-	_, err := b.session.MakeBucket(ctx, b.to, client.BucketSpec{Why: b.Why})
+	_, err := b.session.MakeBucket(ctx, b.to, spec)
 	if errors.Is(err, client.ErrBucketExists) { // Another client was first.
 		return nil
+	}
+	if err == nil && want.lock != nil {
+		b.announceLock(want.lock)
 	}
 	return err
 }

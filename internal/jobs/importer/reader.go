@@ -44,7 +44,7 @@ func (r *Reader) CreateBucket(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.b.open(ctx); err != nil {
+	if err := r.b.open(ctx, &want); err != nil {
 		return err
 	}
 	return r.b.copyLayoutSettings(ctx, &want)
