@@ -19,8 +19,9 @@ const applyHelp = `Make the cluster match a declaration in YAML, which lists buc
 resources. foci export prints the present state in this format.
 
 The command validates the whole declaration, prints the differences, and then applies them. Omitted
-settings stay unchanged, and no bucket is ever removed. Secrets come from the files or environment
-variables that the declaration names. If the command is interrupted, run it again.
+settings stay unchanged. If an earlier declaration has set such a setting, --check reports it, and
+--prune resets it. No bucket is ever removed. Secrets come from the files or environment variables
+that the declaration names. If the command is interrupted, run it again.
 
 On a terminal, the command asks before any change. In a script, --accept-risks and --prune also need
 --yes. The command needs an administrator credential.
@@ -68,7 +69,7 @@ func applyCommand(a *command.App) *cobra.Command {
 	f.VarP(&q.paths, "file", "f", "file or directory with the declaration, or - for standard input; repeatable")
 	f.BoolVar(&q.dryRun, "dry-run", false, "show the differences, and change nothing")
 	f.BoolVar(&q.check, "check", false, "like --dry-run, but exit with status 5 if there are differences")
-	f.BoolVar(&q.options.Prune, "prune", false, "remove the resources that a section of the declaration does not list, except buckets")
+	f.BoolVar(&q.options.Prune, "prune", false, "remove unlisted resources except buckets, and reset the settings that were deleted from the declaration")
 	f.BoolVar(&q.options.AcceptRisks, "accept-risks", false, "permit changes that remove a setting, expire data, enable a disabled user or cannot be undone")
 	f.BoolVar(&q.yes, "yes", false, "skip the confirmation prompt")
 	r.Add(a, c)
@@ -89,8 +90,18 @@ func (q *applyRequest) run(ctx context.Context, a *command.App, cl *client.Clien
 		}
 	}
 	count, outcome := command.Plural(len(plan.Edits), "resource"), "no changes: the cluster matches the declaration"
+	if !q.options.Prune && len(plan.Omitted) > 0 {
+		for _, omitted := range plan.Omitted {
+			q.options.Notify(omitted + "; declare the setting, or reset it with --prune")
+		}
+		outcome = "no changes, but the cluster keeps " + command.Plural(len(plan.Omitted), "omitted setting")
+	}
 	switch {
+	case len(plan.Edits) == 0 && q.dryRun:
 	case len(plan.Edits) == 0:
+		if err := plan.Record(ctx); err != nil {
+			return err
+		}
 	case q.dryRun && plan.Check() != nil:
 		outcome = count + " would change; the risks need --accept-risks"
 	case q.dryRun:
@@ -109,7 +120,7 @@ func (q *applyRequest) run(ctx context.Context, a *command.App, cl *client.Clien
 			return err
 		}
 	}
-	if q.check && len(plan.Edits) > 0 {
+	if q.check && len(plan.Edits)+len(plan.Omitted) > 0 {
 		return command.Exit(statusDrift)
 	}
 	return nil
@@ -118,13 +129,14 @@ func (q *applyRequest) run(ctx context.Context, a *command.App, cl *client.Clien
 // confirm returns the plan to apply. After a prompt, it plans again, because the cluster may have changed meanwhile.
 func (q *applyRequest) confirm(ctx context.Context, a *command.App, cl *client.Client, d *declare.Declaration, plan *declare.Plan) (*declare.Plan, error) {
 	dangerous := slices.ContainsFunc(plan.Edits, func(e declare.Edit) bool { return e.Action == declare.Remove || len(e.Risks) > 0 })
+	dangerous = dangerous || q.options.Prune && len(plan.Omitted) > 0
 	switch err := plan.Check(); {
 	case err != nil:
 		return nil, command.Usage(err)
 	case q.yes, !a.Interactive() && !dangerous:
 		return plan, nil
 	case !a.Interactive():
-		return nil, command.Usagef("nothing was changed, because the changes have risks or remove resources; pass --yes to confirm")
+		return nil, command.Usagef("nothing was changed, because the changes have risks or remove resources or settings; pass --yes to confirm")
 	}
 	if err := a.Confirm(ctx, command.Plural(len(plan.Edits), "resource")+" will change"); err != nil {
 		return nil, err

@@ -55,8 +55,8 @@ func TestExportAppliesToAnEmptyCluster(t *testing.T) {
 	}
 	clitest.WantOutput(t, true, `"disabled":true`, "export", "--json")
 	changeEverything(t, dir, hook.URL)
-	clitest.WantOutput(t, true, "9 resources changed", declared(t, dir,
-		"{policies: {}, user_groups: {}, roles: {}, providers: {}, mirrors: {}, backups: {}, alerts: {}, users: {logger: }, buckets: {docs: {acl: []}}}", "--prune", "--yes")...)
+	clitest.WantOutput(t, true, "12 resources changed", declared(t, dir,
+		"{policies: {}, user_groups: {}, roles: {}, providers: {}, mirrors: {}, backups: {}, alerts: {}, users: {logger: }, buckets: {docs: {acl: []}}}", "--prune", "--accept-risks", "--yes")...)
 }
 
 // changeEverything changes each kind of resource in a cluster that has the state of everything.yaml.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -81,7 +82,9 @@ func (b *bucketChange) planPolicy(ctx context.Context) error {
 		return err
 	}
 	if next == "" {
-		b.risk("the setting policy is removed")
+		if !slices.Contains(b.reset, "policy") { // A reset is a risk only if the policy has a Deny statement.
+			b.risk("the setting policy is removed")
+		}
 	} else {
 		parsed, err := iam.CheckBucketPolicy(b.name, []byte(next))
 		if problem, ok := errors.AsType[iam.Problem](err); ok {

@@ -5,7 +5,7 @@
 //
 //  1. It reads the present state of every kind of resource.
 //  2. It decodes each declared resource over a copy of the resource's current settings, so omitted settings stay
-//     unchanged.
+//     unchanged. A prune resets the omitted settings that an earlier declaration has set; see omitted.go.
 //  3. It checks the references between the resources of the resulting state.
 //  4. It lets each kind validate its changes and add its steps to the plan.
 //

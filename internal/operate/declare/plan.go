@@ -20,6 +20,7 @@ import (
 // Options configures a plan.
 type Options struct {
 	// Prune removes the resources that a section of the declaration does not list. It never removes a bucket.
+	// It also resets the settings that an earlier declaration has set, and that this declaration omits.
 	Prune bool
 	// AcceptRisks permits the edits that have [Edit.Risks].
 	AcceptRisks bool
@@ -60,6 +61,9 @@ type Difference struct {
 type Plan struct {
 	// Edits is empty if the cluster already matches the declaration.
 	Edits []Edit
+	// Omitted has a sentence for each setting that an earlier declaration has set, and that this declaration omits.
+	// Edits resets these settings only in a prune.
+	Omitted []string
 
 	*cluster
 	declaration *Declaration
@@ -76,8 +80,9 @@ type Plan struct {
 	batch       peer.Batch // batch holds the settings that have not been committed yet.
 	mixed       []mixedChange
 	digests     digests
-	grants      account.Grants    // grants is nil until a bucket is created or removed.
-	move        *report.GroupPlan // move is the latest change of groups that the plan has started.
+	memories    map[string]*memory // memories has the sections whose declared settings are recorded.
+	grants      account.Grants     // grants is nil until a bucket is created or removed.
+	move        *report.GroupPlan  // move is the latest change of groups that the plan has started.
 
 	destinationSecrets map[string]destination.Secret // destinationSecrets has the secrets that the plan stores.
 	// readSecret returns a declared secret. Only the plan of a declaration gets a function that reads files and variables.
@@ -100,18 +105,19 @@ func NewPlan(ctx context.Context, cl *client.Client, d *Declaration, o Options) 
 	if err := p.addSteps(ctx); err != nil {
 		return nil, err
 	}
+	p.addRecordingSteps()
 	return p, nil
 }
 
 // mergedPlan returns a plan that has the declared state and the entries, but no steps.
 func mergedPlan(ctx context.Context, c *cluster, d *Declaration, o Options) (*Plan, error) {
 	p := &Plan{cluster: c, declaration: d, options: o, byID: map[id]*entry{}, protected: map[id]bool{}}
-	p.destinationSecrets = map[string]destination.Secret{}
+	p.destinationSecrets, p.memories = map[string]destination.Secret{}, map[string]*memory{}
 	if err := p.protectProvisioned(ctx); err != nil {
 		return nil, err
 	}
 	for _, s := range sections {
-		if err := s.merge(p); err != nil {
+		if err := s.merge(ctx, p); err != nil {
 			return nil, err
 		}
 	}

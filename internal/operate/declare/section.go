@@ -26,7 +26,7 @@ type section interface {
 	// remover returns the section's remover, or nil if the resources cannot be pruned.
 	remover() remover
 	// merge stores the declared state in p.next, and adds the entries to p.
-	merge(p *Plan) error
+	merge(ctx context.Context, p *Plan) error
 	addTo(g graph, s *state)
 }
 
@@ -71,14 +71,18 @@ func (s sectionOf[T]) addTo(g graph, st *state) {
 	}
 }
 
-func (s sectionOf[T]) merge(p *Plan) error {
+func (s sectionOf[T]) merge(ctx context.Context, p *Plan) error {
 	present, all := *s.in(&p.old), map[string]T{}
 	maps.Copy(all, present)
 	*s.in(&p.next) = all
 	files := p.declaration.filesWith(s.key)
+	m, err := p.recall(ctx, s.key, s.noun)
+	if err != nil {
+		return err
+	}
 	for _, f := range files {
 		err := eachPair(child(f.root, s.key), func(key, value *yaml.Node) error {
-			return s.mergeResource(p, &entry{id: id{s.noun, key.Value}, file: f, key: key, node: value})
+			return s.mergeResource(p, m, &entry{id: id{s.noun, key.Value}, file: f, key: key, node: value})
 		})
 		if err != nil {
 			return err
@@ -92,12 +96,26 @@ func (s sectionOf[T]) merge(p *Plan) error {
 			}
 		}
 	}
+	if m == nil {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.stored)) {
+		i := id{s.noun, name}
+		if _, remains := all[name]; !remains {
+			m.dropped[name] = m.stored[name]
+		} else if p.options.Prune && p.byID[i] == nil { // The resource is never pruned, but its declared settings are.
+			e := &entry{id: i, file: files[0], key: child(files[0].root, s.key), node: &yaml.Node{Kind: yaml.MappingNode}}
+			if err := s.mergeResource(p, m, e); err != nil {
+				return err
+			}
+		}
+	}
 	return nil
 }
 
 // mergeResource decodes a declared resource over its current settings, stores the result in p.next, and adds the entry
-// to p.
-func (s sectionOf[T]) mergeResource(p *Plan, e *entry) error {
+// to p. m is nil if the plan records nothing.
+func (s sectionOf[T]) mergeResource(p *Plan, m *memory, e *entry) error {
 	old, exists := (*s.in(&p.old))[e.name]
 	e.Action = Change
 	if !exists {
@@ -108,6 +126,9 @@ func (s sectionOf[T]) mergeResource(p *Plan, e *entry) error {
 		if err := decode(e.node, reflect.ValueOf(&next).Elem()); err != nil {
 			return fmt.Errorf("%s: %w", e.file.name, err)
 		}
+	}
+	if m != nil {
+		p.track(m, e, new(s.kind.blank()), &next)
 	}
 	s.kind.normalize(e, old, &next)
 	(*s.in(&p.next))[e.name] = next
@@ -124,6 +145,7 @@ type entry struct {
 	file      *file
 	key, node *yaml.Node // key and node locate the resource in the file.
 	plan      action     // plan validates the resource and adds its steps.
+	reset     []string   // reset names the omitted settings that a prune resets.
 }
 
 func (e *entry) isNew() bool { return e.Action == Create }
