@@ -101,13 +101,15 @@ type Error struct {
 	Op         string        // the operation: "put", "dial", …; may be empty
 	Where      string        // the object, peer, address or file concerned; may be empty
 	Msg        string        // the description of the problem
+	Field      string        // the setting at fault, as a declaration names it, such as "quota.bytes"; may be empty
 	Fix        string        // the remedy; may be empty
+	Command    string        // the command line or flag that performs Fix; may be empty
 	RetryAfter time.Duration // for Busy: the delay before a retry; 0: none
 	Err        error         // the cause; may be nil
 }
 
-// Error formats e as "op where: message: cause (remedy)". If the cause is [Replicas], the failed
-// replicas follow, one per line if there are several.
+// Error formats e as "op where: message: cause (fix with command)". If the cause is [Replicas], the
+// failed replicas follow, one per line if there are several.
 func (e *Error) Error() string {
 	s := e.Msg
 	if s == "" {
@@ -133,7 +135,7 @@ func (e *Error) Error() string {
 		s = e.Op + " " + s
 	}
 	if e.Fix != "" {
-		s += " (" + e.Fix + ")"
+		s += " (" + e.Fix + commandClause(e.Command) + ")"
 	}
 	return s + after
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/quorum"
@@ -75,7 +76,17 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 	if !groupsRespond || s.free(ctx, c.name, own) != nil {
 		s.abandon(c.name, own, nil)
 	}
-	return res, err
+	return res, withUploadSize(err, c.size)
+}
+
+// withUploadSize adds the size of the whole upload, if it is known, to a quota's refusal of a chunk.
+func withUploadSize(err error, size int64) error {
+	quota := wire.OverQuotaOf(err)
+	if quota == "" || size < 0 || foci.KindOf(err) != foci.TooLarge {
+		return err
+	}
+	upload := fmt.Sprintf("the upload of %v does not fit: ", display.Size(size))
+	return &foci.Error{Kind: foci.TooLarge, Msg: upload + err.Error(), Err: foci.Cause(errors.Join(wire.OverQuota(upload)+quota, err))}
 }
 
 // finish waits for the last chunks, and then stores the manifest record.

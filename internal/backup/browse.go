@@ -69,7 +69,7 @@ func (b *Browser) tolerate(err error) error {
 // noteOmissions notes the selected objects that the cluster had lost when the backup was made.
 func (b *Browser) noteOmissions(sel Selection) {
 	for _, o := range b.m.Omissions {
-		if sel.Bucket == "" || o.FileSystem == sel.Bucket || sel.describesLoss(o.Text) {
+		if sel.Bucket == "" || o.FileSystem == sel.Bucket || sel.describesLoss(o) {
 			b.failures.add(errors.New("the backup is incomplete: " + o.Text))
 		}
 	}

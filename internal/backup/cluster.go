@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -79,13 +80,12 @@ func orCanceled(ctx context.Context, err error) error {
 	return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
 }
 
-// retryable reports whether a later attempt may succeed.
+// retryable reports whether a later attempt may succeed. A backup also outwaits a repair, a full disk, an upgrade and
+// a concurrent write.
 func retryable(err error) bool {
-	switch foci.KindOf(err) {
-	case foci.Internal, foci.Invalid, foci.NotFound, foci.TooLarge, foci.Conflict, foci.ClockAhead, foci.BelowWatermark, foci.Denied, foci.Closed:
-		return false
-	}
-	return !errors.Is(err, foci.Denied) && !errors.Is(err, errLost)
+	outwaited := []foci.Kind{foci.NoQuorum, foci.Corrupt, foci.ReadOnly, foci.Protocol, foci.Gone, foci.Outbid, foci.PreconditionFailed, foci.Canceled}
+	mayEnd := foci.IsTemporary(err) || slices.Contains(outwaited, foci.KindOf(err))
+	return mayEnd && !errors.Is(err, foci.Denied) && !errors.Is(err, errLost)
 }
 
 // run runs an operation until it completes or ctx is done.

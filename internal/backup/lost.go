@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -34,11 +35,6 @@ const (
 	lossChecks = 3
 	// maxListedLosses limits the lost records that a manifest names.
 	maxListedLosses = 1000
-
-	// lossPrefix begins an omission that names a lost record. unlistedFormat begins the omission that counts a bucket's
-	// lost records beyond maxListedLosses.
-	lossPrefix     = "object "
-	unlistedFormat = "bucket %s lacks "
 )
 
 // storedRecord locates a record or a chunk. The zero version selects the first record.
@@ -127,48 +123,53 @@ func deletionOf(id foci.ID, n foci.Name, lost *outlineEntry) *record.Record {
 // losses collects the lost records of a backup. It is safe for concurrent use.
 type losses struct {
 	mu    sync.Mutex
-	texts map[string]string // texts maps each description to its bucket. It is guarded by mu.
+	texts map[string]foci.Name // texts maps each description to its object. It is guarded by mu.
 }
 
 // add notes a lost record. The version is zero for an object that has only one record.
 func (l *losses) add(n foci.Name, v foci.Version) {
-	text := fmt.Sprintf("%s%v is not in the backup, because no replica has an intact copy", lossPrefix, n)
+	text := fmt.Sprintf("object %v is not in the backup, because no replica has an intact copy", n)
 	if !v.IsZero() {
 		text += " of version " + v.String()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.texts == nil {
-		l.texts = map[string]string{}
+		l.texts = map[string]foci.Name{}
 	}
-	l.texts[text] = n.Bucket
+	l.texts[text] = n
 }
 
 // omitLosses adds the lost records to the backup's omissions and failures. Call it once, after all objects have been read.
 func (c *cluster) omitLosses() {
 	unlisted := map[string][]string{}
 	for i, text := range slices.Sorted(maps.Keys(c.losses.texts)) {
-		if i < maxListedLosses {
-			c.omit("", "%s", text)
+		if n := c.losses.texts[text]; i < maxListedLosses {
+			c.omissions = append(c.omissions, archive.Omission{Bucket: n.Bucket, Key: n.Key, Text: text})
 		} else {
-			bucket := c.losses.texts[text]
-			unlisted[bucket] = append(unlisted[bucket], text)
+			unlisted[n.Bucket] = append(unlisted[n.Bucket], text)
 		}
 		c.failures.add(errors.New(text))
 	}
 	for _, bucket := range slices.Sorted(maps.Keys(unlisted)) {
 		rest := unlisted[bucket]
 		sum := sha256.Sum256([]byte(strings.Join(rest, "\n"))) // With the hash, retention can tell apart two equally long lists of losses.
-		c.omit("", unlistedFormat+"%d unlisted versions, because no replica has an intact copy (list %x)", bucket, len(rest), sum[:8])
+		text := fmt.Sprintf("bucket %s lacks %d unlisted versions, because no replica has an intact copy (list %x)", bucket, len(rest), sum[:8])
+		c.omissions = append(c.omissions, archive.Omission{Bucket: bucket, Text: text})
 	}
 }
 
-// describesLoss reports whether the text of an omission concerns the selection. The text either names a selected
-// object, or gives a count of lost objects that may include selected ones.
-func (s Selection) describesLoss(text string) bool {
-	key := s.Prefix
-	if s.Key != "" {
-		key = s.Key + " is not in the backup"
+// describesLoss reports whether an omission concerns the selection. The omission either names a selected object, or
+// gives a count of lost objects that may include selected ones.
+func (s Selection) describesLoss(o archive.Omission) bool {
+	switch n := o.Lost(); {
+	case n.Bucket == "" || n.Bucket != s.Bucket:
+		return false
+	case n.Key == "":
+		return true
+	case s.Key != "":
+		return n.Key == s.Key
+	default:
+		return strings.HasPrefix(n.Key, s.Prefix)
 	}
-	return strings.HasPrefix(text, lossPrefix+s.Bucket+"/"+key) || strings.HasPrefix(text, fmt.Sprintf(unlistedFormat, s.Bucket))
 }

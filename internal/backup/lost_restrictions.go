@@ -54,7 +54,7 @@ func (l *lostSettings) add(u unit, n foci.Name) {
 func (r *restoring) omitsSetting(key string) bool {
 	sel := Selection{Bucket: reserved.Bucket, Key: key}
 	for _, o := range r.m.Omissions {
-		if sel.describesLoss(o.Text) {
+		if sel.describesLoss(o) {
 			return true
 		}
 	}
@@ -79,9 +79,8 @@ func (r *restoring) mayHaveLost(ctx context.Context, key string) (bool, error) {
 // replaceLostRestrictions runs after all units are loaded.
 func (r *restoring) replaceLostRestrictions(ctx context.Context) error {
 	for _, o := range r.m.Omissions {
-		if rest, ok := strings.CutPrefix(o.Text, lossPrefix+reserved.Bucket+"/"); ok {
-			key, _, _ := strings.Cut(rest, " is not in the backup")
-			r.lost.keys = append(r.lost.keys, key)
+		if n := o.Lost(); n.Bucket == reserved.Bucket && n.Key != "" {
+			r.lost.keys = append(r.lost.keys, n.Key)
 		}
 	}
 	if len(r.lost.keys)+len(r.lost.units)+len(r.m.Omissions) == 0 {

@@ -279,7 +279,7 @@ func TestRestoreReportsUnlistedLosses(t *testing.T) {
 	c.losses.add(film("unlisted"), foci.Version{})
 	c.omitLosses()
 	for s, want := range map[Selection]bool{{Bucket: "films"}: true, {Bucket: "films", Key: "unlisted"}: true, {Bucket: "film"}: false} {
-		if got := slices.ContainsFunc(c.omissions, func(o archive.Omission) bool { return s.describesLoss(o.Text) }); got != want {
+		if got := slices.ContainsFunc(c.omissions, func(o archive.Omission) bool { return s.describesLoss(o) }); got != want {
 			t.Errorf("a restore of %+v reports a loss: %v, want %v", s, got, want)
 		}
 	}

@@ -105,7 +105,7 @@ func RestorePart(ctx context.Context, c *client.Client, from Source, q Request, 
 		run = p.restoreExport
 	}
 	for _, o := range p.m.Omissions {
-		if q.describesLoss(o.Text) {
+		if q.describesLoss(o) {
 			p.failures.add(errors.New(o.Text))
 		}
 	}
@@ -274,7 +274,7 @@ func notInBackup(from Source, sel Selection) error {
 		fix = "choose another backup: this one covers only " + strings.Join(buckets, ", ")
 	}
 	for _, o := range from.description().Omissions {
-		if o.FileSystem == sel.Bucket || sel.describesLoss(o.Text) {
+		if o.FileSystem == sel.Bucket || sel.describesLoss(o) {
 			fix = "choose another backup: " + o.Text
 		}
 	}

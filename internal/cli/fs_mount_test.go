@@ -28,7 +28,6 @@ func TestMountRefusesBadFlags(t *testing.T) {
 		"mount home dir --disk-cache-size 1GiB":                       "need --disk-cache",
 		"mount home dir --disk-cache c --disk-cache-size 0":           "want at least 16MiB",
 		"mount home dir --cache-size 1KiB":                            "want 4MiB to 1TiB",
-		"mount home dir --sync-close --write-back":                    "leave one of the flags out",
 		"mount home dir --write-back --read-only":                     "does not apply to a read-only mount",
 		"mount home dir --max-dirty 0":                                "want 4MiB to 1TiB",
 		"mount home dir --max-dirty 8MiB --read-only":                 "does not apply to a read-only mount",

@@ -26,13 +26,13 @@ func TestRefusalNamesTheQuota(t *testing.T) {
 		res, err := c.Transport().RoundTrip(anonymous)
 		must(t, err)
 		defer res.Body.Close()
-		if text, _ := io.ReadAll(res.Body); !strings.Contains(string(text), "QuotaExceeded") || strings.Contains(string(text), "900 bytes") {
+		if text, _ := io.ReadAll(res.Body); !strings.Contains(string(text), "QuotaExceeded") || strings.Contains(string(text), "900B") {
 			t.Errorf("an anonymous uploader gets %s", text)
 		}
 		_, putErr := b.PutObject(t.Context(), b.name, "second", strings.NewReader(strings.Repeat("x", 200)), 200, minio.PutObjectOptions{DisableContentSha256: true})
 		for want, err := range map[string]error{
-			"the prefix acme- would exceed its quota of 1000 bytes: it uses 900 bytes": putErr,
-			"the prefix acme- has reached its quota of 1 buckets: it has 1":            b.MakeBucket(t.Context(), "acme-b", minio.MakeBucketOptions{}),
+			"the prefix acme- would exceed its quota of 1000B: it uses 900B": putErr,
+			"the prefix acme- has reached its quota of 1 buckets: it has 1":  b.MakeBucket(t.Context(), "acme-b", minio.MakeBucketOptions{}),
 		} {
 			if got := minio.ToErrorResponse(err).Message; !strings.Contains(got, want) || strings.Contains(got, "foci ") {
 				t.Errorf("the message is %q, want %q", got, want)

@@ -35,7 +35,6 @@ func TestDriver(t *testing.T) {
 		{"DeletedSubPaths", testDeletedSubPaths},
 		{"ReadOnlyFollower", testReadOnlyFollower},
 		{"MounterIsKilled", testMounterIsKilled},
-		{"MountsOfOldDriver", testMountsOfOldDriver},
 		{"MountServiceStops", testMountServiceStops},
 		{"QuotaAndExpansion", testQuotaAndExpansion},
 		{"SnapshotsAndClones", testSnapshotsAndClones},

@@ -246,27 +246,3 @@ func testMounterIsKilled(t *testing.T, x *fixture, a, _ *kubeNode) {
 		t.Errorf("one pod has the recorded requests %v (%v)", requests, err)
 	}
 }
-
-// testMountsOfOldDriver uses plain bind mounts, as release 0.5.0 does. A mount on top of one would propagate to the others.
-func testMountsOfOldDriver(t *testing.T, x *fixture, a, _ *kubeNode) {
-	id, data := x.create(t, quickRecovery()), []byte("durable")
-	at, writer := a.mount(t, id, capability())
-	reader, current := at.addPod(t, true), at.addPod(t, false)
-	for _, dir := range []string{writer, reader} {
-		must(t, errors.Join(mounter.Detach(dir), unix.Mount(at.stage.StagingTargetPath, dir, "", unix.MS_BIND, "")))
-	}
-	must(t, os.WriteFile(writer+"/file", data, 0o644))
-	subFile := addSubPath(t, writer, "file")
-
-	must(t, a.driver.stop(unix.SIGTERM))
-	x.killMount(t, id, writer)
-	awaitUnstaged(t, at) // The mount service does not need the node service for this.
-	a.restartDriver(t)
-	awaitRepair(t, current)
-	must(t, at.publish(writer, false)) // A restarted kubelet does this.
-	wantContent(t, writer+"/file", data)
-	got := fmt.Sprint(mountsAt(t, writer), mountsAt(t, subFile), mountsAt(t, reader), mounter.IsDead(mounter.Probe(reader)))
-	if want := "1 0 1 true"; got != want {
-		t.Errorf("the mounts of the writer, of its subPath and of the reader, and the reader's death: got %s, want %s", got, want)
-	}
-}

@@ -39,7 +39,7 @@ func (p *publication) bind(path, mountPoint string) error {
 	defer unix.Close(tree)
 	attributes := unix.MountAttr{
 		Attr_set:    unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV | unix.MOUNT_ATTR_NODIRATIME,
-		Propagation: unix.MS_PRIVATE, // See canCover.
+		Propagation: unix.MS_PRIVATE, // In a shared peer group, a writable mount would propagate to the read-only pods.
 	}
 	if p.readOnly {
 		attributes.Attr_set |= unix.MOUNT_ATTR_RDONLY
@@ -101,11 +101,6 @@ func (p *publication) openStaged(path string) (int, error) {
 func bindError(target string, err error) error {
 	return status.Errorf(codes.Internal, "cannot mount the volume at %s: %v (the driver needs Linux 5.12 or later, and a privileged container)", target, err)
 }
-
-// canCover reports whether a mount on top of a pod's mount stays within that pod. The bind mounts of release 0.5.0 share
-// one peer group, so a writable mount would propagate to the read-only pods. bind gives each mount its own peer group,
-// and marks it with nodiratime, which has no other effect on a volume.
-func canCover(published *mountinfo.Info) bool { return hasOption(published.Options, "nodiratime") }
 
 // cover mounts the staged volume on top of a pod's dead mounts. Each path keeps at least one mount, so that the
 // directory on the node's own disk is never visible to a starting container.

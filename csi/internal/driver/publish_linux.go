@@ -65,15 +65,8 @@ func (n *Node) publish(ctx context.Context, p *publication) error {
 	if err := n.Publications.save(p.target, p.request); err != nil {
 		return err
 	}
-	if published != nil && canCover(published) {
+	if published != nil {
 		return p.cover(table)
-	}
-	if published != nil { // The kubelet starts no container of the pod until its request has succeeded.
-		for _, m := range append(subPathMounts(table, p.target), published) {
-			if err := mounter.RemoveIfDead(m.Mountpoint); err != nil {
-				return err
-			}
-		}
 	}
 	if err := os.Mkdir(p.target, 0o750); err != nil && !errors.Is(err, fs.ErrExist) {
 		return invalid("cannot create the target path: %v", err)

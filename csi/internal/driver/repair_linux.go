@@ -159,7 +159,7 @@ func (r *repair) republish(ctx context.Context, q *csi.NodePublishVolumeRequest,
 		return err
 	}
 	dead, table, err := mountAt(q.VolumeId, p.target)
-	if err != nil || dead == nil || !canCover(dead) || staged[p.dir] != nil {
+	if err != nil || dead == nil || staged[p.dir] != nil {
 		return err
 	}
 	staged[p.dir] = r.node.stage(ctx, &p.staging)

@@ -150,7 +150,7 @@ func unlessComplete(failure, check error) error {
 // fail handles the failure of fill. Kubernetes repeats a request after a temporary error, but assumes after any other error
 // that no volume exists. The unfinished volume is therefore deleted in that case.
 func (s *Store) fail(ctx context.Context, id string, failure error) error {
-	if isTemporary(failure) {
+	if mayResume(failure) {
 		return unfinished(failure)
 	}
 	v, err := s.volumes.edit(ctx, id, func(v *Volume) {
@@ -175,8 +175,9 @@ func unfinished(failure error) error {
 	return &foci.Error{Kind: foci.Busy, Msg: "the work is unfinished", Err: failure}
 }
 
-// isTemporary reports whether a repeated call can succeed.
-func isTemporary(err error) bool {
+// mayResume reports whether a failed call keeps its work. Unlike [foci.IsTemporary], it also accepts the errors that
+// an operator can end, because Kubernetes repeats the call indefinitely.
+func mayResume(err error) bool {
 	final := []foci.Kind{foci.Invalid, foci.NotFound, foci.TooLarge, foci.Corrupt}
 	return !slices.Contains(final, foci.KindOf(err))
 }

@@ -49,7 +49,7 @@ func (s *Store) CreateSnapshot(ctx context.Context, name, volumeID string) (Snap
 		if failure == nil {
 			return taken, nil
 		}
-		if isTemporary(failure) {
+		if mayResume(failure) {
 			return Snapshot{}, unfinished(failure)
 		}
 		// After a permanent error, Kubernetes assumes that no snapshot exists, just as it does for a volume.

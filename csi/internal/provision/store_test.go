@@ -131,7 +131,7 @@ func testConcurrentCalls(t *testing.T, first, second *Store) {
 // likeKubernetes repeats a call after a temporary error, such as a competing change of the layout.
 func likeKubernetes(call func() error) error {
 	for deadline := time.Now().Add(2 * time.Minute); ; {
-		if err := call(); err == nil || !isTemporary(err) || time.Now().After(deadline) {
+		if err := call(); err == nil || !mayResume(err) || time.Now().After(deadline) {
 			return err
 		}
 	}

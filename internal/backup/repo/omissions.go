@@ -35,7 +35,9 @@ func (m *Manifest) replaces(earlier *Manifest) bool {
 func (m *Manifest) lacksNoMoreThan(earlier *Manifest) bool {
 	for _, o := range m.Omissions {
 		absent := o.FileSystem != "" && earlier.FileSystem(o.FileSystem) == nil
-		if !absent && !slices.Contains(earlier.Omissions, o) {
+		// An old backup has no names in its omissions.
+		isSame := func(e archive.Omission) bool { return e.FileSystem == o.FileSystem && e.Text == o.Text }
+		if !absent && !slices.ContainsFunc(earlier.Omissions, isSame) {
 			return false
 		}
 	}

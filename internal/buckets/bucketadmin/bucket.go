@@ -70,7 +70,7 @@ func (c *Creation) OmitDefaults(l *layout.Snapshot, name string) {
 }
 
 func errExists(name string) error {
-	return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: "the bucket already exists", Fix: "use another name, or change the bucket with foci bucket set"}
+	return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: "the bucket already exists", Fix: "use another name, or change the bucket", Command: "foci bucket set"}
 }
 
 // Remove removes an empty bucket, and frees the parts of its open multipart uploads.

@@ -191,7 +191,7 @@ func (w *conversionWait) poll(ctx context.Context, c *client.Client, l *layout.S
 	p := w.plan
 	if target := l.TargetOf(p.Bucket); target.Erasure() != p.Erasure || !slices.Equal(slices.Sorted(slices.Values(target.Groups)), p.Target) {
 		return true, &foci.Error{
-			Kind: foci.Conflict, Where: layout.RegroupSubject(p.Bucket), Fix: "run foci layout history to see the later changes",
+			Kind: foci.Conflict, Where: layout.RegroupSubject(p.Bucket), Fix: "see the later changes", Command: "foci layout history",
 			Msg: "the conversion to " + layout.DescribeErasure(p.Erasure, p.Target) + " was canceled or replaced",
 		}
 	}

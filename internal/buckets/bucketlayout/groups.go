@@ -191,7 +191,7 @@ func confirmGroups(ctx context.Context, c *client.Client, l *layout.Snapshot, p 
 	}
 	if !slices.Equal(slices.Sorted(slices.Values(groups)), p.Target) {
 		return &foci.Error{
-			Kind: foci.Conflict, Where: layout.RegroupSubject(p.Bucket), Fix: "run foci layout history to see the later changes",
+			Kind: foci.Conflict, Where: layout.RegroupSubject(p.Bucket), Fix: "see the later changes", Command: "foci layout history",
 			Msg: "the change to groups " + layout.GroupList(p.Target) + " was canceled or replaced",
 		}
 	}

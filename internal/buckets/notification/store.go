@@ -26,7 +26,7 @@ type spec struct {
 func RuleOf(j *job.Job) (Rule, error) {
 	var s spec
 	if err := json.Unmarshal(j.Spec, &s); err != nil {
-		return Rule{}, &foci.Error{Kind: foci.Internal, Where: "job " + j.Name, Msg: "the stored rule is not valid", Err: err, Fix: "remove it with foci jobs rm"}
+		return Rule{}, &foci.Error{Kind: foci.Internal, Where: "job " + j.Name, Msg: "the stored rule is not valid", Err: err, Fix: "remove it", Command: "foci jobs rm"}
 	}
 	return Rule{ID: j.RuleID(), ARN: s.ARN, Events: s.Events, Prefix: j.Prefix, Suffix: s.Suffix}, nil
 }

@@ -78,14 +78,11 @@ so that the next backup stores their content again.
 // createFlags are the flags of foci backups create.
 type createFlags struct {
 	backupFlags
-	incremental bool
-	verifyRuns  int
-	plan        backup.Plan
+	verifyRuns int
+	plan       backup.Plan
 }
 
 func (f *createFlags) add(a *command.App, c *cobra.Command) {
-	c.Flags().BoolVar(&f.incremental, "incremental", true, "store only the changes; --incremental=false is the same as --full")
-	_ = c.Flags().MarkHidden("incremental") // The flag exists.
 	c.Flags().BoolVar(&f.plan.Full, "full", false, "store all content again, and share no file with earlier backups")
 	c.Flags().StringSliceVar(&f.plan.Buckets, "bucket", nil, "back up only this bucket or file system; may be repeated")
 	c.Flags().IntVar(&f.verifyRuns, "verify-runs", 0, "verify the whole repository in this `number` of runs (default: 30, or fewer if runs are less frequent than daily)")
@@ -100,7 +97,6 @@ func (f *createFlags) create(a *command.App, c *cobra.Command, name string) erro
 	if f.verifyRuns < 0 {
 		return command.Usagef("--verify-runs %d: want at least 1, or 0 for the default", f.verifyRuns)
 	}
-	f.plan.Full = f.plan.Full || !f.incremental
 	return runBackup(a, c, &f.backupFlags, "saved", func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
 		err = f.withAccess(ctx, name, true, o.Patience, func(ctx context.Context, at place.Location, access place.Access) error {
 			r, err = backups.Manual{

@@ -172,7 +172,7 @@ func TestManualBackupNeverRecreatesItsRepository(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		_, disk := startWithBackupDisk(t, 1)
-		create := []string{"backups", "create", "--incremental", filepath.Join(disk, "repo")}
+		create := []string{"backups", "create", filepath.Join(disk, "repo")}
 		clitest.MustRun(t, create...)
 		clitest.WantOutput(t, true, `(?s)backup +the last complete backup began .*:\s+ok\)`, "status")
 

@@ -214,8 +214,7 @@ func awaitMoves(ctx context.Context, a *command.App, cl *client.Client, s *chang
 
 // isTransient reports whether an error is likely to be transient, as during a node restart.
 func isTransient(err error) bool {
-	k := foci.KindOf(err)
-	return k == foci.Unreachable || k == foci.Busy || k == foci.NotReady || errors.Is(err, context.DeadlineExceeded)
+	return foci.IsTemporary(err) || errors.Is(err, context.DeadlineExceeded)
 }
 
 // pendingMoves returns the unfinished moves of a change, or nil if the change is complete. The

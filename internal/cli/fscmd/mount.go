@@ -1,7 +1,6 @@
 package fscmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,7 +43,6 @@ type mountFlags struct {
 	diskCacheSize       settings.Size
 	token, log          string
 	background          bool
-	syncClose           bool
 	spawned             bool // spawned reports that this process is the child of foci mount --background.
 }
 
@@ -100,8 +98,6 @@ func mountCommand(a *command.App) *cobra.Command {
 	f.Var(&m.cacheSize, "cache-size", "memory for cached file content and read-ahead")
 	m.addDiskCacheFlags(f)
 	f.BoolVar(&m.cfg.WriteBack, "write-back", false, "let close and other calls return before their changes are durable; a crash then loses the last changes")
-	f.BoolVar(&m.syncClose, "sync-close", false, "make close wait until the file is durable (the default)")
-	f.Lookup("sync-close").Hidden = true
 	f.Var(&m.maxDirty, "max-dirty", "written data that may wait in memory before writers block (default 64MiB)")
 	f.Lookup("max-dirty").DefValue = "0" // This keeps pflag from printing a second default.
 	f.StringSliceVarP(&m.cfg.Kernel, "options", "o", nil, "options for the kernel: suid, dev or noexec (default: nosuid,nodev,exec)")
@@ -133,18 +129,6 @@ func (m *mountFlags) checkDiskCache(f *pflag.FlagSet) error {
 	case o.Size < diskcache.MinSize:
 		return command.Usagef("--disk-cache-size %v: want at least %v", m.diskCacheSize, settings.Size(diskcache.MinSize))
 	}
-	return nil
-}
-
-// checkSyncClose translates --sync-close, which selects the default.
-func (m *mountFlags) checkSyncClose(f *pflag.FlagSet) error {
-	if !f.Changed("sync-close") {
-		return nil
-	}
-	if f.Changed("write-back") {
-		return command.Usagef("--sync-close is the opposite of --write-back; leave one of the flags out")
-	}
-	m.cfg.WriteBack = !m.syncClose && !m.cfg.ReadOnly
 	return nil
 }
 
@@ -196,7 +180,7 @@ func (m *mountFlags) check(f *pflag.FlagSet, name, dir string) (err error) {
 	case m.token != "" && cfg.Metrics == "":
 		return command.Usagef("--metrics-token needs --metrics")
 	}
-	if err := cmp.Or(m.checkSyncClose(f), m.checkMaxStale(f)); err != nil {
+	if err := m.checkMaxStale(f); err != nil {
 		return err
 	}
 	if err := errors.Join(command.CheckLocalPath("DIR", dir), command.CheckLocalPath("--log", m.log)); err != nil {

@@ -90,7 +90,7 @@ func (r *Request) add(option string, sloppy bool) error {
 	case option == "write_back":
 		r.Flags = append(r.Flags, "--write-back")
 	case option == "sync_close":
-		r.Flags = append(r.Flags, "--sync-close")
+		r.Flags = append(r.Flags, "--write-back=false")
 	case option == "disk_cache_encrypted":
 		r.Flags = append(r.Flags, "--disk-cache-encrypted")
 	case option == "allow_other":

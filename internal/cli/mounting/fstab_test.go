@@ -23,7 +23,7 @@ func TestParseMountHelper(t *testing.T) {
 		{args: "home /mnt -o ro,max_stale=5m,remote=a:1", flags: "--read-only --max-stale=5m --remote=a:1"},
 		{args: "home /mnt -o ro,max_stale,remote=a:1", err: "needs a value"},
 		{args: "home /mnt -o write_back,remote=a:1", flags: "--write-back --remote=a:1"},
-		{args: "home /mnt -o sync_close,remote=a:1", flags: "--sync-close --remote=a:1"},
+		{args: "home /mnt -o sync_close,remote=a:1", flags: "--write-back=false --remote=a:1"},
 		{args: "home /mnt -o disk_cache=/c,disk_cache_size=1GiB,disk_cache_encrypted,remote=a:1", flags: "--disk-cache=/c --disk-cache-size=1GiB --disk-cache-encrypted --remote=a:1"},
 		{args: "home /mnt -o allow_other=0,remote=a:1", err: "allow_other=0 is not supported"},
 		{args: "home /mnt -s -o remount,ro", err: "cannot be changed"},
@@ -81,7 +81,7 @@ func FuzzParseMountHelper(f *testing.F) {
 	f.Add("home", `rw,_netdev,foci_context=prod,tables="2,0",x-a=b`, "-n")
 	f.Add("foci://home", `remote=a:1,"`, "-s")
 	f.Add("foci://home/a/b/", "remote=a:1,snapshot=monday", "-n")
-	known := []string{"read-only", "allow-other", "sync-close", "write-back", "options"}
+	known := []string{"read-only", "allow-other", "write-back", "options"}
 	for _, flag := range valueOptions {
 		known = append(known, flag)
 	}

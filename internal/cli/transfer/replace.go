@@ -76,7 +76,7 @@ func currentEncryption(ctx context.Context, s *client.Session, n foci.Name) (lab
 // keepPrivate adds a private ACL to meta if the object has its own ACL, and that ACL is not public.
 func keepPrivate(ctx context.Context, s *client.Session, n foci.Name, meta []byte) ([]byte, error) {
 	old, err := s.Stat(ctx, n)
-	if isTransient(err) {
+	if isTransient(err) || foci.KindOf(err) == foci.NoQuorum {
 		return nil, err
 	}
 	// Other errors leave the ACL empty. They must not stop a write-only credential, or the replacement of a damaged object.

@@ -133,13 +133,8 @@ func (c *Copy) runJob(ctx context.Context, j job) {
 	c.finish(j, n, err)
 }
 
-func isTransient(err error) bool {
-	switch foci.KindOf(err) {
-	case foci.OutcomeUnknown, foci.Busy, foci.NoQuorum, foci.Unreachable, foci.Stalled, foci.Gone:
-		return true
-	}
-	return false
-}
+// isTransient also accepts Gone, because the next attempt reads the object's new version.
+func isTransient(err error) bool { return foci.IsTemporary(err) || foci.KindOf(err) == foci.Gone }
 
 func (c *Copy) finish(j job, n int64, err error) {
 	c.mu.Lock()

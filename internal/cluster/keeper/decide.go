@@ -23,26 +23,30 @@ const (
 
 // proposalResult is the leader's response to a proposed layout change.
 type proposalResult struct {
-	outcome       byte
-	kind          foci.Kind // kind, msg and fix describe the error if the outcome is outcomeRefused
-	msg, fix      string
-	currentLayout []byte // the current layout, if the proposal was based on an older one
-	hasLost       bool   // hasLost reports that another proposal has taken the proposed epoch, so no attempt of this proposal was committed.
+	outcome        byte
+	kind           foci.Kind // kind and the four texts describe the error if the outcome is outcomeRefused
+	msg, fix       string
+	field, command string
+	currentLayout  []byte // the current layout, if the proposal was based on an older one
+	hasLost        bool   // hasLost reports that another proposal has taken the proposed epoch, so no attempt of this proposal was committed.
 }
 
 const maxText = 512 // maximum length of an error text, in bytes
 
 // Append implements [codec.Message].
 func (v *proposalResult) Append(b []byte) []byte {
-	b = codec.AppendString(append(b, v.outcome, byte(v.kind)), v.msg[:min(len(v.msg), maxText)])
-	b = codec.AppendBytes(codec.AppendString(b, v.fix[:min(len(v.fix), maxText)]), v.currentLayout)
-	return codec.AppendBool(b, v.hasLost)
+	b = append(b, v.outcome, byte(v.kind))
+	for _, text := range []string{v.msg, v.fix, v.field, v.command} {
+		b = codec.AppendString(b, text[:min(len(text), maxText)])
+	}
+	return codec.AppendBool(codec.AppendBytes(b, v.currentLayout), v.hasLost)
 }
 
 // Decode implements [codec.Message].
 func (v *proposalResult) Decode(r *codec.Reader) {
 	v.outcome, v.kind = r.U8(), foci.Kind(r.U8())
 	v.msg, v.fix = r.String(maxText), r.String(maxText)
+	v.field, v.command = r.String(maxText), r.String(maxText)
 	v.currentLayout, v.hasLost = r.Bytes(layout.MaxSize+1), r.Bool()
 	if v.outcome < outcomeCommitted || v.outcome > outcomeUnknown || v.kind >= foci.NumKinds {
 		r.Fail()
@@ -50,10 +54,13 @@ func (v *proposalResult) Decode(r *codec.Reader) {
 }
 
 func refused(err error) *proposalResult {
-	v := &proposalResult{outcome: outcomeRefused, kind: foci.KindOf(err), msg: err.Error()}
+	v := &proposalResult{outcome: outcomeRefused, kind: foci.KindOf(err), msg: err.Error(), field: foci.FieldOf(err), command: foci.CommandOf(err)}
 	var e *foci.Error
 	if errors.As(err, &e) && e.Msg != "" {
 		v.msg, v.fix = e.Msg, e.Fix
+	}
+	if v.fix != "" {
+		v.command = e.Command
 	}
 	return v
 }

@@ -132,7 +132,7 @@ func (k *Keeper) proposalError(v *proposalResult, next *layout.Layout, sent bool
 			Msg: "the change may have been applied: its first attempt got no response, and the layout has changed in the meantime: " + v.msg, Fix: "check the current layout with foci layout show",
 		}
 	}
-	return &foci.Error{Kind: v.kind, Op: "change", Where: "the layout", Msg: v.msg, Fix: v.fix}
+	return &foci.Error{Kind: v.kind, Op: "change", Where: "the layout", Msg: v.msg, Field: v.field, Fix: v.fix, Command: v.command}
 }
 
 // queryKeepers queries the keepers of the current layout and any other node that a keeper reports

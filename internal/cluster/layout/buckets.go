@@ -141,9 +141,9 @@ func (bs Buckets) CheckRemoval(name string, fileSystem bool) error {
 	case b.FileSystem:
 		return wire.FileSystemError(name)
 	case !known || b.Removed:
-		return refuse(foci.NotFound, "file system "+foci.Clip(name), "there is no such file system", "foci fs ls lists the file systems")
+		return refuse(foci.NotFound, "file system "+foci.Clip(name), "there is no such file system", "list the file systems", "foci fs ls")
 	}
-	return refuse(foci.Invalid, "bucket "+foci.Clip(name), "the bucket does not hold a file system", "remove it with foci bucket rm")
+	return refuse(foci.Invalid, "bucket "+foci.Clip(name), "the bucket does not hold a file system", "remove it", "foci bucket rm")
 }
 
 // placedLike returns the name of the entry whose groups a bucket uses.

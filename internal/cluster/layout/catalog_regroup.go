@@ -3,6 +3,7 @@ package layout
 import (
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -110,8 +111,8 @@ var ErrChanging = errors.New("the layout is changing")
 // changingRetry is the RetryAfter of such a refusal. Unlike the cause, RetryAfter reaches a remote caller.
 const changingRetry = time.Second
 
-func refuseForNow(where, msg, fix string) error {
-	return &foci.Error{Kind: foci.Invalid, Where: where, Msg: msg, Fix: fix, Err: foci.Cause(ErrChanging), RetryAfter: changingRetry}
+func refuseForNow(where, msg, fix string, commands ...string) error {
+	return &foci.Error{Kind: foci.Invalid, Where: where, Msg: msg, Fix: fix, Command: strings.Join(commands, " or "), Err: foci.Cause(ErrChanging), RetryAfter: changingRetry}
 }
 
 // refusal returns the error for a request that conflicts with the running change.

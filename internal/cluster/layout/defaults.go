@@ -154,7 +154,7 @@ func (l *Layout) checkSubject(bucket string) error {
 		return refuseForNow(RegroupSubject(bucket), "a bucket is still being created", "try again when foci bucket ls shows all buckets as ready")
 	case l.IsFollower(bucket) && l.IsChanging(DefaultBucket) && !mutant.On(mutant.FollowerLeavesHalfway):
 		return refuseForNow(RegroupSubject(bucket), "the bucket is being converted together with all buckets that have the default redundancy",
-			"wait for the conversion with foci layout groups --wait")
+			"wait for the conversion", "foci layout groups --wait")
 	}
 	return nil
 }

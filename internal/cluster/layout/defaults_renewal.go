@@ -130,7 +130,7 @@ func (next draft) keepPlacements(used []string) error {
 	}
 	if added := len(next.Buckets) - before; added > 0 && (len(next.Buckets) >= MaxBuckets || jsonSize(next.Buckets) > renewalRoom) {
 		return refuse(foci.TooLarge, "layout", "there is no room to record the redundancy of "+strconv.Itoa(added)+" existing buckets",
-			"convert them to the default with foci redundancy")
+			"convert them to the default", "foci redundancy")
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func (next draft) markOutdated() error {
 	target := next.TargetOf(DefaultBucket)
 	isSame := next.DefaultErasure == nil && !target.IsCoded() || next.DefaultErasure != nil && next.DefaultErasure.Equal(target)
 	if !isSame && next.IsChanging(DefaultBucket) {
-		return refuseForNow("default erasure code", "the buckets with the default redundancy are being converted", "wait for the conversion with foci layout groups --wait")
+		return refuseForNow("default erasure code", "the buckets with the default redundancy are being converted", "wait for the conversion", "foci layout groups --wait")
 	}
 	shared.Outdated = !isSame
 	next.setBucket(DefaultBucket, shared)

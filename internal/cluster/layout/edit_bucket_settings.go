@@ -82,7 +82,7 @@ func (ed BucketEditor) editObjectLock(names []string, edit func(*record.BucketLo
 	for _, name := range names {
 		b := next.Buckets[name]
 		if !b.ObjectLock.Enabled {
-			return nil, refuse(foci.NotFound, "bucket "+foci.Clip(name), "there is no such bucket with object lock", "foci bucket ls lists the buckets")
+			return nil, refuse(foci.NotFound, "bucket "+foci.Clip(name), "there is no such bucket with object lock", "list the buckets", "foci bucket ls")
 		}
 		edit(&b.ObjectLock)
 		next.Buckets[name] = b

@@ -220,11 +220,11 @@ func (ed BucketEditor) checkNewName(name string) error {
 	case existing.Creating != nil:
 		return refuse(foci.Busy, where, "the bucket is already being created", "run foci bucket stat to see what the creation is waiting for, or foci bucket rm to cancel the creation")
 	case existing.Export != nil:
-		return refuse(foci.Invalid, where, "the bucket already exists, as an export of file system "+existing.Export.FileSystem, "use another name, or first remove the export with foci fs export rm")
+		return refuse(foci.Invalid, where, "the bucket already exists, as an export of file system "+existing.Export.FileSystem, "use another name, or first remove the export", "foci fs export rm")
 	case known && existing.hasOwnSettings() && !ed.base.IsPinned(name):
-		return refuse(foci.Invalid, where, "the bucket already exists", "use another name, or change the bucket with foci bucket set")
+		return refuse(foci.Invalid, where, "the bucket already exists", "use another name, or change the bucket", "foci bucket set")
 	case known && existing.hasOwnSettings():
-		return refuse(foci.Invalid, where, "the bucket already exists, on groups "+GroupList(ed.base.configuredGroups(name)), "use another name, or first remove the bucket with foci bucket rm")
+		return refuse(foci.Invalid, where, "the bucket already exists, on groups "+GroupList(ed.base.configuredGroups(name)), "use another name, or first remove the bucket", "foci bucket rm")
 	case !known && len(ed.base.Buckets) >= MaxBuckets:
 		return refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets including removed ones, which is the limit", "do not create the bucket explicitly: storing its first object creates it")
 	}
@@ -261,7 +261,7 @@ func (ed BucketEditor) DecideBucket(name string, empty bool) (*Layout, error) {
 	c := b.Creating
 	switch {
 	case c == nil:
-		return nil, refuse(foci.Invalid, "bucket "+foci.Clip(name), "the bucket is not being created", "foci bucket ls lists the buckets")
+		return nil, refuse(foci.Invalid, "bucket "+foci.Clip(name), "the bucket is not being created", "list the buckets", "foci bucket ls")
 	case empty:
 		next.Buckets[name] = Bucket{
 			Groups: c.Groups, HistoryLimit: c.HistoryLimit, Since: next.Epoch, FileSystem: c.FileSystem, Export: c.Export,
@@ -308,7 +308,7 @@ func (ed BucketEditor) RemoveBucket(name string) (*Layout, error) {
 	case ed.base.Regroup != nil && ed.base.Regroup.Bucket == name:
 		return nil, ed.base.Regroup.refusal("bucket " + foci.Clip(name))
 	case !known || b.Removed || name == DefaultBucket:
-		return nil, refuse(foci.NotFound, "bucket "+foci.Clip(name), "there is no such bucket", "foci bucket ls lists the buckets")
+		return nil, refuse(foci.NotFound, "bucket "+foci.Clip(name), "there is no such bucket", "list the buckets", "foci bucket ls")
 	case b.Since == 0 && b.HistoryLimit == nil && (ed.base.isPlacedLikeDefault(name) || mutant.On(mutant.UnlikeRemoved)):
 		delete(next.Buckets, name) // the bucket has only default settings
 	default:
@@ -320,5 +320,5 @@ func (ed BucketEditor) RemoveBucket(name string) (*Layout, error) {
 
 // NoSuchBucket returns the error that a client reports when it does not find a bucket.
 func NoSuchBucket(name string) error {
-	return &foci.Error{Kind: foci.NotFound, Where: "bucket " + name, Msg: "there is no such bucket", Fix: "run foci bucket ls to list the buckets"}
+	return &foci.Error{Kind: foci.NotFound, Where: "bucket " + name, Msg: "there is no such bucket", Fix: "list the buckets", Command: "foci bucket ls"}
 }

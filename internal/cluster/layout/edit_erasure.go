@@ -139,7 +139,7 @@ func (ed ErasureEditor) FinishConversion(bucket string, id foci.BackendID) (*Lay
 // retention.
 func (ed ErasureEditor) BeginLeaving(bucket string, absent []foci.Group) (*Layout, error) {
 	if !ed.base.MayLeave(bucket) {
-		return nil, refuse(foci.Invalid, RegroupSubject(bucket), "the bucket is not ready to leave any group", "run foci layout groups to see the progress")
+		return nil, refuse(foci.Invalid, RegroupSubject(bucket), "the bucket is not ready to leave any group", "see the progress", "foci layout groups")
 	}
 	scheme := ed.base.nextScheme(bucket)
 	if err := ed.base.checkNewGroups(bucket, scheme.Remaining(), absent); err != nil {
@@ -172,7 +172,7 @@ func (ed ErasureEditor) SetDefaultErasure(p Placement) (*Layout, error) {
 			}
 		}
 	case len(p.Groups) > 0:
-		return nil, refuse(foci.Invalid, "default erasure code", "groups were given without a code", "change the groups of replicated buckets with foci layout groups")
+		return nil, refuse(foci.Invalid, "default erasure code", "groups were given without a code", "change the groups of replicated buckets", "foci layout groups")
 	}
 	if err := next.markOutdated(); err != nil {
 		return nil, err

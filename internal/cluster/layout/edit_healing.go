@@ -43,7 +43,7 @@ func (ed HealingEditor) SetPolicy(p HealingPolicy) (*Layout, error) {
 func (ed HealingEditor) BeginMaintenance(node foci.NodeID, d time.Duration) (*Layout, error) {
 	return ed.edit(func(next draft) error {
 		if !node.IsZero() && !slices.Contains(next.NodeIDs(), node) {
-			return refuse(foci.NotFound, "node "+node.String(), "not in the layout", "foci layout show lists the nodes")
+			return refuse(foci.NotFound, "node "+node.String(), "not in the layout", "list the nodes", "foci layout show")
 		}
 		next.Maintenance = slices.DeleteFunc(next.Maintenance, func(m Maintenance) bool { return m.Node == node })
 		next.Maintenance = append(next.Maintenance, Maintenance{Node: node, Since: next.Epoch, Left: d})
@@ -65,7 +65,7 @@ func (ed HealingEditor) ShortenMaintenance(node foci.NodeID, left time.Duration)
 		i := slices.IndexFunc(next.Maintenance, func(m Maintenance) bool { return m.Node == node })
 		switch {
 		case i < 0:
-			return refuse(foci.NotFound, "maintenance", "no such maintenance is in effect", "foci healing lists the maintenance of the cluster and its nodes")
+			return refuse(foci.NotFound, "maintenance", "no such maintenance is in effect", "list the maintenance of the cluster and its nodes", "foci healing")
 		case left <= 0:
 			next.Maintenance = slices.Delete(next.Maintenance, i, i+1)
 		default:

@@ -77,7 +77,7 @@ func (ed MemberEditor) GiveUp(id foci.BackendID, down ...foci.BackendID) (*Layou
 	case b.IsExtra():
 		return nil, ed.base.refuseExtra(id, b.Disk)
 	case !b.Leaving && !slices.ContainsFunc(ed.base.BackendsOn(id), isDraining):
-		return nil, refuse(foci.Invalid, ed.base.name(id), "the disk is not being removed or rebuilt", "first remove the disk with foci backend remove")
+		return nil, refuse(foci.Invalid, ed.base.name(id), "the disk is not being removed or rebuilt", "first remove the disk", "foci backend remove")
 	}
 	next := newMemberChange(ed.base)
 	if err := next.removeLostDisks([]foci.BackendID{id}, down); err != nil {

@@ -116,7 +116,7 @@ func (ed MemberEditor) SetAddresses(node foci.NodeID, addrs []route.Address) (*L
 	next := newDraft(ed.base)
 	i := slices.Index(next.NodeIDs(), node)
 	if i < 0 {
-		return nil, refuse(foci.NotFound, "node "+node.String(), "not in the layout", "foci layout show lists the nodes")
+		return nil, refuse(foci.NotFound, "node "+node.String(), "not in the layout", "list the nodes", "foci layout show")
 	}
 	next.Nodes[i].Addrs = slices.Clone(addrs)
 	return next.validated()
@@ -187,7 +187,7 @@ func (mc *memberChange) removeNodes(nodes []foci.NodeID) (disks []foci.BackendID
 	for _, id := range nodes {
 		i := slices.Index(mc.NodeIDs(), id)
 		if i < 0 {
-			return nil, refuse(foci.NotFound, "node "+id.String(), "not in the layout", "foci layout show lists the nodes")
+			return nil, refuse(foci.NotFound, "node "+id.String(), "not in the layout", "list the nodes", "foci layout show")
 		}
 		mc.markLeaving(&mc.Nodes[i])
 		for j := range mc.Backends {

@@ -27,7 +27,7 @@ func (ed MoveEditor) SwitchMove(to foci.BackendID) (*Layout, error) {
 		return nil, refuse(foci.Invalid, next.name(to), "the move has already transferred ownership to this backend", "finish the move")
 	}
 	if m.Held {
-		return nil, refuse(foci.Busy, next.name(to), "healing holds the move before its switch", "foci healing shows the reason")
+		return nil, refuse(foci.Busy, next.name(to), "healing holds the move before its switch", "see the reason", "foci healing")
 	}
 	if err := next.switchOwners(m); err != nil {
 		return nil, err
@@ -190,7 +190,7 @@ func (ed MoveEditor) AcceptLoss(to foci.BackendID) (*Layout, error) {
 		return nil, err
 	}
 	if m.Accepted && !m.AwaitAll {
-		return nil, refuse(foci.Invalid, next.name(to), "data loss has already been accepted for this backend", "run foci layout show to see the progress")
+		return nil, refuse(foci.Invalid, next.name(to), "data loss has already been accepted for this backend", "see the progress", "foci layout show")
 	}
 	m.Accepted, m.AwaitAll = true, false
 	next.spareOldOwners(m)
@@ -241,7 +241,7 @@ func (ed MoveEditor) GiveUp(id foci.BackendID) (*Layout, error) {
 		tokenRanges = append(tokenRanges, m.TokenRanges...)
 	}
 	if len(tokenRanges) == 0 {
-		return nil, refuse(foci.Invalid, next.name(id), "no data is moving from this backend", "first move its data to other backends with foci backend remove")
+		return nil, refuse(foci.Invalid, next.name(id), "no data is moving from this backend", "first move its data to other backends", "foci backend remove")
 	}
 	next.markCopiesLost(id)
 	next.spareExtra(id)
@@ -257,7 +257,7 @@ func (next draft) moveTo(to foci.BackendID) (*Move, error) {
 			return &next.Moves[i], nil
 		}
 	}
-	return nil, refuse(foci.NotFound, next.name(to), "no data is moving to this backend", "foci layout show lists the moves")
+	return nil, refuse(foci.NotFound, next.name(to), "no data is moving to this backend", "list the moves", "foci layout show")
 }
 
 func (next draft) switchOwners(m *Move) error {

@@ -55,7 +55,7 @@ func (l *Layout) checkAdoption(b *Backend) error {
 		return refuse(foci.PreconditionFailed, l.name(b.ID), "the backend's group is reserved for the moves of foci layout spread",
 			"finish those moves with foci layout spread --wait, or remove the backend")
 	case l.Regroup != nil:
-		return refuse(foci.PreconditionFailed, "layout", "a change of groups is running", "wait for the change with foci layout groups --wait")
+		return refuse(foci.PreconditionFailed, "layout", "a change of groups is running", "wait for the change", "foci layout groups --wait")
 	case slices.ContainsFunc(l.Moves, func(m Move) bool { return m.To == b.ID && !m.Healing && m.Birth.IsZero() }):
 		return refuse(foci.PreconditionFailed, l.name(b.ID), "data is still moving to this backend",
 			"wait until foci layout show lists no moves, or end them with foci backend cancel")

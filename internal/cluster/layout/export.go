@@ -84,7 +84,7 @@ func (bs Buckets) CheckUnexported(fileSystem string) error {
 // CheckExportRemoval fails unless the bucket is an export, or is being created as an export.
 func (bs Buckets) CheckExportRemoval(name string) error {
 	if b := bs[name]; b.DefinedExport() == nil {
-		return refuse(foci.NotFound, "export "+foci.Clip(name), "there is no such export", "foci fs export ls lists the exports")
+		return refuse(foci.NotFound, "export "+foci.Clip(name), "there is no such export", "list the exports", "foci fs export ls")
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (v *validator) checkExport(name string, b *Bucket) error {
 	case e == nil:
 		return nil
 	case !v.Buckets[e.FileSystem].FileSystem:
-		return refuse(foci.NotFound, where, "there is no file system "+foci.Clip(e.FileSystem), "foci fs ls lists the file systems")
+		return refuse(foci.NotFound, where, "there is no file system "+foci.Clip(e.FileSystem), "list the file systems", "foci fs ls")
 	case b.Export != nil && (b.hasSettings() || b.HistoryLimit != nil || b.Erasure != nil),
 		b.Creating != nil && (b.Creating.FileSystem || b.Creating.HistoryLimit != nil || b.Creating.Erasure != record.Code{}):
 		return wire.ExportError(name)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/erasure"
@@ -161,7 +162,7 @@ func (l *Layout) checkNewGroups(bucket string, target, absent []foci.Group) erro
 	case err != nil:
 		return err
 	case rights.IsReserved(bucket) && bucket != DefaultBucket:
-		return refuse(foci.Invalid, where, "the cluster's own buckets cannot move separately", "change the default groups with foci layout groups")
+		return refuse(foci.Invalid, where, "the cluster's own buckets cannot move separately", "change the default groups", "foci layout groups")
 	case l.Buckets[bucket].Export != nil:
 		return l.RefuseExport(bucket)
 	case l.Regroup != nil:
@@ -223,6 +224,6 @@ func (l *Layout) nextScheme(bucket string) *erasure.Scheme {
 	return e.Advance(l.GroupsOf(bucket), mustWait, func(g foci.Group) bool { return l.coversGroup(e.Done, g) })
 }
 
-func refuse(k foci.Kind, where, msg, fix string) error {
-	return &foci.Error{Kind: k, Where: where, Msg: msg, Fix: fix}
+func refuse(k foci.Kind, where, msg, fix string, commands ...string) error {
+	return &foci.Error{Kind: k, Where: where, Msg: msg, Fix: fix, Command: strings.Join(commands, " or ")}
 }

@@ -64,7 +64,7 @@ func (ms *Members) backend(id foci.BackendID) (*Backend, error) {
 			return &ms.Backends[i], nil
 		}
 	}
-	return nil, refuse(foci.NotFound, "backend "+id.String(), "not in the layout", "foci layout show lists the backends")
+	return nil, refuse(foci.NotFound, "backend "+id.String(), "not in the layout", "list the backends", "foci layout show")
 }
 
 // name describes a backend for error messages by its ID and node name.

@@ -121,7 +121,7 @@ func (next draft) placeFirstDisks(p *Plan) error {
 	switch {
 	case code.Shards() > len(next.Backends):
 		return refuse(foci.Invalid, "nodes file", fmt.Sprintf("erasure code %v needs %d disks, and the file lists %d", code, code.Shards(), len(next.Backends)),
-			"list more disks, or set the code later with foci layout erasure")
+			"list more disks, or set the code later", "foci layout erasure")
 	case replicas < needed:
 		return refuse(foci.Invalid, "nodes file", fmt.Sprintf("with erasure code %v, the users and settings need %d replicas", code, needed), "remove the line with replicas")
 	}

@@ -120,7 +120,7 @@ func (qs PrefixQuotas) change(c *PrefixQuotaChange) error {
 	q, exists := qs[c.Prefix]
 	switch where := "prefix " + c.Prefix; {
 	case c.Remove && !exists:
-		return refuse(foci.NotFound, where, "the prefix has no quota", "list the quotas with foci quota ls")
+		return refuse(foci.NotFound, where, "the prefix has no quota", "list the quotas", "foci quota ls")
 	case c.IfAbsent && exists:
 		return refuse(foci.PreconditionFailed, where, "the prefix already has a quota", "change that quota instead")
 	case c.Remove:
@@ -140,7 +140,7 @@ func (qs PrefixQuotas) change(c *PrefixQuotaChange) error {
 
 func (v *validator) checkPrefixQuotas() error {
 	if len(v.PrefixQuotas) > MaxPrefixQuotas {
-		return refuse(foci.TooLarge, "", fmt.Sprintf("at most %d prefixes can have a quota", MaxPrefixQuotas), "remove unused quotas with foci quota rm")
+		return refuse(foci.TooLarge, "", fmt.Sprintf("at most %d prefixes can have a quota", MaxPrefixQuotas), "remove unused quotas", "foci quota rm")
 	}
 	for prefix, q := range v.PrefixQuotas {
 		if err := CheckPrefix(prefix); err != nil {

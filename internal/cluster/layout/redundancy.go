@@ -248,7 +248,7 @@ func (next draft) wantReplicas(n int) error {
 	if p := next.DefaultErasure; p != nil && n < min(ReplicasFor(p.Code), next.Automatic.Replicas) {
 		return refuse(foci.Invalid, "default replicas",
 			fmt.Sprintf("users and settings need %d replicas to survive the failures that the default erasure code %v survives", ReplicasFor(p.Code), p.Code),
-			"first choose another default with foci layout erasure")
+			"first choose another default", "foci layout erasure")
 	}
 	next.Automatic = new(*next.Automatic)
 	next.Automatic.Replicas = n

@@ -23,7 +23,7 @@ func (l *Layout) CheckReplicas(n int, groups []foci.Group, code *record.Code) er
 		return refuse(foci.Invalid, "", "a number of replicas cannot be combined with groups or an erasure code", "give only one of them")
 	case !l.IsAutomatic():
 		return refuse(foci.Invalid, "", "a number of replicas needs automatic placement",
-			"name one group for each replica, or switch with foci layout placement automatic")
+			"name one group for each replica, or switch", "foci layout placement automatic")
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (next draft) fixReplicas(bucket string, isFixed bool) error {
 		return err
 	}
 	if bucket == DefaultBucket {
-		return refuse(foci.Invalid, RegroupSubject(bucket), "these buckets cannot have a fixed number of replicas", "change the default with foci redundancy")
+		return refuse(foci.Invalid, RegroupSubject(bucket), "these buckets cannot have a fixed number of replicas", "change the default", "foci redundancy")
 	}
 	b, change := next.ownEntryOf(bucket), next.RegroupOf(bucket)
 	b.FixedReplicas = isFixed

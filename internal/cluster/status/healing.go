@@ -75,30 +75,43 @@ type Healing struct {
 
 // PlacementProgress says how much work automatic placement has left.
 type PlacementProgress struct {
-	Final     bool  `json:"final"`
+	Epoch foci.Epoch `json:"epoch"` // Epoch is the epoch of the layout that the keeper has examined.
+	// Final reports that no data has to move. Otherwise data is moving, or a [HealingWait] gives the reason.
+	Final bool `json:"final"`
+	// BytesLeft estimates the size of the running and the future moves.
 	BytesLeft int64 `json:"bytes_left"`
 }
 
-// HealingGap is a disk that could not be rebuilt. Its fields have the same meaning as those of healplan.Gap.
+// HealingGap describes a working disk that healing could not rebuild if the disk failed.
 type HealingGap struct {
-	Reason  string         `json:"reason"`
-	Group   foci.Group     `json:"group"`
+	Reason  string         `json:"reason"` // Reason is the code that healing would report while it waited; see [HealingWait].
+	Group   foci.Group     `json:"group"`  // Group is zero for the automatically placed disks, which share one entry.
 	Backend foci.BackendID `json:"backend"`
-	Node    foci.NodeID    `json:"node"`
-	Text    string         `json:"text"`
-	Excess  float64        `json:"excess,omitempty"`
+	Node    string         `json:"node"` // Node is the name of the backend's node.
+	Why     string         `json:"why"`
+	// Excess is the fraction of the group's data that must be deleted to make room, or zero if deleting cannot help.
+	// It is always zero for automatically placed disks.
+	Excess float64 `json:"excess,omitempty"`
 }
 
-// HealingWait is a decision not to act. Its fields have the same meaning as those of healing.Wait.
+// HealingWait is a problem on which healing does not act at the moment.
 type HealingWait struct {
-	Reason  string         `json:"reason"`
+	// Reason is a short code, such as "delay" or "no-room". The page docs/manual/failures.md lists the codes.
+	Reason string `json:"reason"`
+	Node   string `json:"node"` // Node is the name of the affected node. It is empty if automatic placement is waiting.
+	// Backend and Group are zero if the wait concerns the whole node. Group is also zero for an automatically placed disk.
 	Backend foci.BackendID `json:"backend,omitzero"`
 	Group   foci.Group     `json:"group,omitempty"`
-	Node    foci.NodeID    `json:"node"`
-	Left    time.Duration  `json:"left_ns,omitempty"`
-	Text    string         `json:"text"`
-	Steps   remedy.Steps   `json:"steps,omitempty"`
+	Why     string         `json:"why"`
+	Remedy  string         `json:"remedy,omitempty"` // Remedy is empty if the operator need not do anything.
+	// Steps has the parts of Remedy. The first step is the recommended step.
+	Steps []RemedyStep `json:"steps,omitempty"`
+	// Remaining is the rest of a delay, or zero if the wait has no known end.
+	Remaining time.Duration `json:"remaining_ns,omitempty"`
 }
+
+// RemedyStep is one way to end a problem.
+type RemedyStep remedy.Step
 
 // PolicyRequest changes the policy of healing. A nil field leaves that setting unchanged.
 type PolicyRequest struct {

@@ -70,7 +70,7 @@ func invalid(field, format string, args ...any) error {
 func statusOf(err error) int {
 	_, isAboutInput := errors.AsType[*declare.FieldError](err)
 	switch kind := foci.KindOf(err); {
-	case declare.IsTemporary(err):
+	case foci.IsTemporary(err):
 		return http.StatusServiceUnavailable
 	case kind == foci.Invalid, kind == foci.TooLarge:
 		return http.StatusBadRequest

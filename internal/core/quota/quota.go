@@ -24,6 +24,7 @@ import (
 	"fmt"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -119,12 +120,17 @@ func (l Limit) check(subject, command string, used, cost record.Usage) error {
 		return refusal(fmt.Sprintf("%s has reached its quota of %d objects: it has %d objects and versions", subject, l.Objects, objects),
 			"delete objects or old versions", command)
 	case l.Bytes > 0 && added > 0 && bytes+added > l.Bytes:
-		return refusal(fmt.Sprintf("%s would exceed its quota of %d bytes: it uses %d bytes, and the write adds %d", subject, l.Bytes, bytes, added),
-			"delete objects or old versions, free unfinished uploads with foci gc --abort-uploads", command)
+		msg := fmt.Sprintf("%s would exceed its quota of %v: it uses %v", subject, display.Size(l.Bytes), display.Size(bytes))
+		if cost.ChunkBytes == 0 { // Only the client knows the size of the upload to which a chunk belongs.
+			msg += fmt.Sprintf(", and the write adds %v", display.Size(added))
+		} else {
+			msg += ", including unfinished uploads"
+		}
+		return refusal(msg, "delete objects or old versions, free unfinished uploads with foci gc --abort-uploads", command)
 	}
 	return nil
 }
 
 func refusal(msg, fix, command string) error {
-	return &foci.Error{Kind: foci.TooLarge, Msg: msg, Fix: fix + ", or raise the quota with " + command, Err: foci.Cause(wire.OverQuota(msg))}
+	return &foci.Error{Kind: foci.TooLarge, Msg: msg, Fix: fix + ", or raise the quota", Command: command, Err: foci.Cause(wire.OverQuota(msg))}
 }

@@ -382,21 +382,3 @@ func TestCallsWaitForAQuorum(t *testing.T) {
 	}
 	testwait.Return(t, patience, "the reads to continue", func() bool { reading.Wait(); return true })
 }
-
-func TestOnlyOutagesAreRetried(t *testing.T) {
-	noQuorum := func(kinds ...foci.Kind) error {
-		var replicas foci.Replicas
-		for _, k := range kinds {
-			replicas = append(replicas, foci.Replica{Err: foci.Errorf(k, "failed")})
-		}
-		return &foci.Error{Kind: foci.NoQuorum, Err: replicas}
-	}
-	for err, want := range map[error]bool{
-		noQuorum(): true, noQuorum(foci.Corrupt, foci.Unreachable): true, noQuorum(foci.Corrupt, foci.NotFound): false,
-		foci.Errorf(foci.Busy, "busy"): true, foci.Errorf(foci.Denied, "denied"): false, foci.Errorf(foci.Corrupt, "corrupt"): false, nil: false,
-	} {
-		if isTemporary(err) != want {
-			t.Errorf("isTemporary(%v) = %v", err, !want)
-		}
-	}
-}

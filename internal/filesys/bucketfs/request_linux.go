@@ -2,7 +2,6 @@ package bucketfs
 
 import (
 	"context"
-	"errors"
 	"syscall"
 	"time"
 
@@ -73,7 +72,7 @@ func (fs *fileSystem) retry(ctx context.Context, request func() error) error {
 		if ctx.Err() != nil {
 			return err
 		}
-		if !isTemporary(err) {
+		if !foci.IsTemporary(err) {
 			if fs.unavailable.CompareAndSwap(true, false) {
 				fs.opts.Logger.Info("the cluster responds again")
 			}
@@ -87,30 +86,4 @@ func (fs *fileSystem) retry(ctx context.Context, request func() error) error {
 			return err
 		}
 	}
-}
-
-// isTemporary reports whether a failed read could succeed after nodes or networks recover.
-func isTemporary(err error) bool {
-	switch foci.KindOf(err) {
-	case foci.NoQuorum:
-		return !allReplicasFailedForGood(err)
-	case foci.Busy, foci.NoRoute, foci.Unreachable, foci.Stalled, foci.StaleLayout, foci.NotReady:
-		return true
-	}
-	return false
-}
-
-// allReplicasFailedForGood reports whether every replica responded that it has no intact copy or
-// denies access. Waiting does not help then.
-func allReplicasFailedForGood(err error) bool {
-	var replicas foci.Replicas
-	errors.As(err, &replicas)
-	for _, r := range replicas {
-		switch foci.KindOf(r.Err) {
-		case foci.Corrupt, foci.Denied, foci.NotFound, foci.Gone:
-		default:
-			return false
-		}
-	}
-	return len(replicas) > 0
 }

@@ -69,12 +69,12 @@ func (s Policies) table() table.Table[policyRecord] {
 // CheckPolicyName fails with Invalid unless name can be the name of a policy.
 func CheckPolicyName(name string) error { return checkShortName("policy", name, auth.MaxName) }
 
-func policyError(name string, kind foci.Kind, msg, fix string) error {
-	return &foci.Error{Kind: kind, Where: "policy " + name, Msg: msg, Fix: fix}
+func policyError(name string, kind foci.Kind, msg, fix string, commands ...string) error {
+	return &foci.Error{Kind: kind, Where: "policy " + name, Msg: msg, Fix: fix, Command: strings.Join(commands, " or ")}
 }
 
 func errNoPolicy(name string) error {
-	return policyError(name, foci.NotFound, "there is no such policy", "list the policies with foci policy ls")
+	return policyError(name, foci.NotFound, "there is no such policy", "list the policies", "foci policy ls")
 }
 
 // checkChangeable fails with Invalid unless name can be the name of a stored policy.
@@ -158,7 +158,7 @@ func (s Policies) store(ctx context.Context, name string, text []byte, replace b
 		case replace && version.IsZero():
 			return table.Keep, errNoPolicy(name)
 		case !replace && !version.IsZero():
-			return table.Keep, policyError(name, foci.PreconditionFailed, "the policy already exists", "change it with foci policy set")
+			return table.Keep, policyError(name, foci.PreconditionFailed, "the policy already exists", "change it", "foci policy set")
 		case was != nil && *was != version:
 			return table.Keep, policyError(name, foci.PreconditionFailed, "the policy was changed by another request", "read the policy, and try again")
 		}

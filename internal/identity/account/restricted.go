@@ -7,29 +7,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// Restrictions are stored in two encodings that releases before 0.6.0 cannot parse, so those releases can neither use a
-// restricted record nor drop its restrictions. Stored records depend on both encodings, and a reader that ignored them
-// would widen access:
-//
-//   - In the record of a disabled user, or of a user or role with a policy, the field "name" holds an object instead of a string.
-//   - A key's policies are a part of the text of its rights.
-
-// storedName returns the value of the field "name" in the record of a user or a role.
-func storedName(name string, restricted bool) any {
-	if restricted {
-		return map[string]string{"restricted": name}
-	}
-	return name
-}
-
 // userRecord is the stored form of a user.
 type userRecord struct {
-	StoredName any `json:"name"` // StoredName hides User.Name.
+	// StoredName hides User.Name. Releases 0.6.0 to 0.9.0 stored an object here if the user had restrictions.
+	StoredName any `json:"name"`
 	User
 }
 
 func recordOf(user *User) userRecord {
-	return userRecord{storedName(user.Name, user.HasRestrictions()), *user}
+	return userRecord{user.Name, *user}
 }
 
 // HasRestrictions reports whether the user is disabled, has a policy or is in a user group.

@@ -59,7 +59,7 @@ type roleRecord struct {
 	Memberships map[string]string `json:"memberships,omitempty"`
 	Origins     map[string]string `json:"origins,omitempty"`
 	Former      []formerID        `json:"former,omitempty"`
-	StoredName  any               `json:"name"` // StoredName hides Role.Name; see [storedName].
+	StoredName  any               `json:"name"` // StoredName hides Role.Name; see [userRecord].
 }
 
 // role returns the role of a record that was read. It fails with NotFound if the record does not exist.
@@ -69,7 +69,7 @@ func (record roleRecord) role(name string, version foci.Version) (*Role, error) 
 	r.MaxKeyDuration = time.Duration(record.KeySeconds) * time.Second
 	r.origins, r.former = record.Origins, record.Former
 	if version.IsZero() {
-		return nil, r.fail(foci.NotFound, "there is no such role", "list the roles with foci role ls")
+		return nil, r.fail(foci.NotFound, "there is no such role", "list the roles", "foci role ls")
 	}
 	return r, nil
 }
@@ -82,8 +82,8 @@ func CheckRoleName(name string) error {
 	return checkShortName("role", name, auth.MaxName)
 }
 
-func (r *Role) fail(kind foci.Kind, msg, fix string) error {
-	return &foci.Error{Kind: kind, Where: "role " + r.Name, Msg: msg, Fix: fix}
+func (r *Role) fail(kind foci.Kind, msg, fix string, commands ...string) error {
+	return &foci.Error{Kind: kind, Where: "role " + r.Name, Msg: msg, Fix: fix, Command: strings.Join(commands, " or ")}
 }
 
 // Roles reads and changes the roles of a cluster. It caches nothing, and is safe for concurrent use.
@@ -139,7 +139,7 @@ func (s Roles) add(ctx context.Context, r Role, takeOver bool) error {
 	if err != nil {
 		return err
 	}
-	exists := r.fail(foci.PreconditionFailed, "the role already exists", "change it with foci role set "+r.Name)
+	exists := r.fail(foci.PreconditionFailed, "the role already exists", "change it", "foci role set "+r.Name)
 	// Read the role before the removal marker. Remove writes the marker before it deletes the role, so even during a
 	// concurrent removal, at least one of the two reads finds its record.
 	switch _, err := s.Get(ctx, r.Name); {
@@ -220,7 +220,7 @@ func (s Roles) newRecord(ctx context.Context, r Role, old *Role) (record roleRec
 	if r.origins, err = s.userOrigins(ctx, &r, old); err != nil {
 		return record, err
 	}
-	record = roleRecord{r, r.durations().stored(r.MaxKeyDuration != 0), map[string]string{}, r.origins, r.former, storedName(r.Name, len(r.Policies) > 0)}
+	record = roleRecord{r, r.durations().stored(r.MaxKeyDuration != 0), map[string]string{}, r.origins, r.former, r.Name}
 	for _, name := range r.Users {
 		record.Memberships[name] = cmp.Or(old.memberships[name], rand.Text())
 	}

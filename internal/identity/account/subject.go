@@ -107,7 +107,7 @@ func (u Users) identityOfKey(ctx context.Context, owner, name string) (Identity,
 }
 
 func errNoKey(owner, name string) error {
-	return &foci.Error{Kind: foci.NotFound, Where: "user " + owner, Msg: fmt.Sprintf("there is no key named %q", foci.Clip(name)), Fix: "list the keys with foci access-key ls"}
+	return &foci.Error{Kind: foci.NotFound, Where: "user " + owner, Msg: fmt.Sprintf("there is no key named %q", foci.Clip(name)), Fix: "list the keys", Command: "foci access-key ls"}
 }
 
 // identity returns the identity of the key's holder.

@@ -96,8 +96,8 @@ func (s UserGroups) table() table.Table[UserGroup] {
 // CheckUserGroupName fails with Invalid unless name can be the name of a user group.
 func CheckUserGroupName(name string) error { return checkShortName("user group", name, auth.MaxName) }
 
-func userGroupError(name string, kind foci.Kind, msg, fix string) error {
-	return &foci.Error{Kind: kind, Where: "user group " + name, Msg: msg, Fix: fix}
+func userGroupError(name string, kind foci.Kind, msg, fix string, commands ...string) error {
+	return &foci.Error{Kind: kind, Where: "user group " + name, Msg: msg, Fix: fix, Command: strings.Join(commands, " or ")}
 }
 
 // Get returns a user group. It fails with NotFound if the user group does not exist.
@@ -112,7 +112,7 @@ func (s UserGroups) Get(ctx context.Context, name string) (*UserGroup, error) {
 	case err != nil:
 		return nil, err
 	case version.IsZero():
-		return nil, userGroupError(name, foci.NotFound, "there is no such user group", "list the user groups with foci user-group ls")
+		return nil, userGroupError(name, foci.NotFound, "there is no such user group", "list the user groups", "foci user-group ls")
 	}
 	g.Name, g.Version = name, version
 	return &g, nil
@@ -154,7 +154,7 @@ func (s UserGroups) Add(ctx context.Context, g UserGroup) error {
 	}
 	err := s.write(ctx, &UserGroup{Name: g.Name, Policies: g.Policies, Disabled: g.Disabled}, nil)
 	if foci.KindOf(err) == foci.PreconditionFailed {
-		return userGroupError(g.Name, foci.PreconditionFailed, "the user group already exists", "change it with foci user-group set")
+		return userGroupError(g.Name, foci.PreconditionFailed, "the user group already exists", "change it", "foci user-group set")
 	}
 	return err
 }

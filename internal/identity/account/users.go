@@ -264,7 +264,7 @@ func (u Users) existing(ctx context.Context, name string) (*User, foci.Version, 
 	}
 	user, version, err := u.read(ctx, name)
 	if err == nil && (user == nil || len(user.Secrets) == 0) {
-		err = &foci.Error{Kind: foci.NotFound, Where: "user " + name, Msg: "there is no such user", Fix: "list the users with foci user ls"}
+		err = &foci.Error{Kind: foci.NotFound, Where: "user " + name, Msg: "there is no such user", Fix: "list the users", Command: "foci user ls"}
 	}
 	if err == nil && !u.IfVersion.IsZero() && u.IfVersion != version {
 		err = &foci.Error{Kind: foci.PreconditionFailed, Where: "user " + name, Msg: "the user was changed by another request, so this request changed nothing", Fix: "reload the user, and try again"}

@@ -156,9 +156,9 @@ func (s Store) Add(ctx context.Context, name string, readOnly bool, expires time
 		case taken && set.Tokens[i].ID == t.ID:
 			return table.Keep, nil
 		case taken:
-			return table.Keep, failure(foci.PreconditionFailed, name, "the token already exists", "choose another name, or revoke the token with foci token rm "+name)
+			return table.Keep, failure(foci.PreconditionFailed, name, "the token already exists", "choose another name, or revoke the token", "foci token rm "+name)
 		case len(set.Tokens) >= MaxTokens:
-			return table.Keep, failure(foci.TooLarge, name, "the cluster has the maximum number of tokens", "remove expired or unused tokens with foci token rm")
+			return table.Keep, failure(foci.TooLarge, name, "the cluster has the maximum number of tokens", "remove expired or unused tokens", "foci token rm")
 		}
 		set.Tokens = slices.Insert(set.Tokens, i, t)
 		return table.Put, nil
@@ -177,7 +177,7 @@ func (s Store) Restore(ctx context.Context, t Token) error {
 		case taken:
 			return table.Keep, nil
 		case len(set.Tokens) >= MaxTokens:
-			return table.Keep, failure(foci.TooLarge, t.Name, "the cluster has the maximum number of tokens", "remove expired or unused tokens with foci token rm")
+			return table.Keep, failure(foci.TooLarge, t.Name, "the cluster has the maximum number of tokens", "remove expired or unused tokens", "foci token rm")
 		}
 		set.Tokens = slices.Insert(set.Tokens, i, t)
 		return table.Put, nil
@@ -192,15 +192,15 @@ func (s Store) Remove(ctx context.Context, name string) error {
 	return s.table().Update(ctx, reserved.Tokens, func(set *Set, _ foci.Version) (table.Action, error) {
 		i, found := set.search(name)
 		if !found {
-			return table.Keep, failure(foci.NotFound, name, "there is no such token", "list the tokens with foci token ls")
+			return table.Keep, failure(foci.NotFound, name, "there is no such token", "list the tokens", "foci token ls")
 		}
 		set.Tokens = slices.Delete(set.Tokens, i, i+1)
 		return table.Put, nil
 	})
 }
 
-func failure(kind foci.Kind, name, msg, fix string) error {
-	return &foci.Error{Kind: kind, Where: "token " + name, Msg: msg, Fix: fix}
+func failure(kind foci.Kind, name, msg, fix string, commands ...string) error {
+	return &foci.Error{Kind: kind, Where: "token " + name, Msg: msg, Fix: fix, Command: strings.Join(commands, " or ")}
 }
 
 func randomHex(size int) string {

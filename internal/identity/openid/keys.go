@@ -16,7 +16,6 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"golang.org/x/time/rate"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/transport/network"
 )
 
@@ -198,7 +197,7 @@ func (c *cache) refresh(ctx context.Context, now time.Time, oldUsable bool, down
 // bearer token if the provider has one, because only the nodes can decrypt the stored token.
 func (p *Provider) Check(ctx context.Context, n network.Network, bearer *string) (keys int, err error) {
 	if bearer == nil && p.sealed.BearerToken != nil {
-		return 0, p.fail(foci.Invalid, "only the nodes can decrypt the stored bearer token", "pass the token with --bearer-token FILE")
+		return 0, p.refuseField("bearer_token", "only the nodes can decrypt the stored bearer token", "pass the token", "--bearer-token FILE")
 	}
 	d := p.download(ctx, p.httpClient(n, *cmp.Or(bearer, new(""))), published{}, time.Now())
 	if d.err == nil && len(d.keys) == 0 {

@@ -54,7 +54,7 @@ func (p *Provider) checkEndpoints(discovery *oidc.Provider) error {
 // loginConfig returns the provider's OAuth 2.0 settings without the client secret, and its discovery document.
 func (v *Verifier) loginConfig(ctx context.Context, p *Provider, l *Login, now time.Time) (*oauth2.Config, *oidc.Provider, error) {
 	if p.ClientID == "" {
-		return nil, nil, p.fail(foci.Invalid, "the provider has no client ID, so it cannot be used for a login", "set one with foci provider set "+p.Name+" --client-id ID")
+		return nil, nil, p.fail(foci.Invalid, "the provider has no client ID, so it cannot be used for a login", "set one", "foci provider set "+p.Name+" --client-id ID")
 	}
 	d := v.documents(ctx, p, now, func(d *published) bool { return d.discovery != nil })
 	if d.discovery == nil {

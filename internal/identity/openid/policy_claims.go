@@ -19,7 +19,7 @@ func (p *Provider) checkPolicyClaims() error {
 		// Policies ignore the letter case of a variable.
 		repeated := slices.ContainsFunc(p.PolicyClaims[:i], func(other string) bool { return strings.EqualFold(other, name) })
 		if repeated || !isText(name) || !isWord(name) || strings.ContainsAny(name, ",'{}*") {
-			return p.fail(foci.Invalid, fmt.Sprintf("the policy claim %q is malformed or repeated", foci.Clip(name)), "use one flag for each claim, such as --policy-claim sub")
+			return p.refuseField("policy_claims", fmt.Sprintf("the policy claim %q is malformed or repeated", foci.Clip(name)), "name each claim separately", "--policy-claim CLAIM")
 		}
 	}
 	return nil

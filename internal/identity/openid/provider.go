@@ -100,8 +100,8 @@ func (p *Provider) Validate() error {
 	return cmp.Or(p.checkAddresses(), p.checkInternalURL(), p.checkCA(), p.checkSettings(), p.checkRules(), p.checkPolicyClaims())
 }
 
-func (p *Provider) fail(kind foci.Kind, msg, fix string) *foci.Error {
-	return &foci.Error{Kind: kind, Where: "provider " + p.Name, Msg: msg, Fix: fix}
+func (p *Provider) fail(kind foci.Kind, msg, fix string, commands ...string) *foci.Error {
+	return &foci.Error{Kind: kind, Where: "provider " + p.Name, Msg: msg, Fix: fix, Command: strings.Join(commands, " or ")}
 }
 
 // addresses returns the URLs that the administrator has registered.
@@ -133,7 +133,7 @@ func (p *Provider) checkAddresses() error {
 		case len(address) > MaxAddress || !isWord(address) || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http" || strings.Contains(address, "#"):
 			return p.fail(foci.Invalid, fmt.Sprintf("the address %q is malformed", foci.Clip(address)), "use a URL such as https://login.example.com")
 		case u.Scheme == "http" && !p.AllowHTTP && !isLoopback(u.Hostname()):
-			return p.fail(foci.Invalid, fmt.Sprintf("the address %q does not use TLS, so anyone on the network could forge its keys", foci.Clip(address)), "use https, or accept the risk with --allow-http")
+			return p.refuseField("allow_http", fmt.Sprintf("the address %q does not use TLS, so anyone on the network could forge its keys", foci.Clip(address)), "use https, or accept the risk", "--allow-http")
 		case address == p.Issuer && (strings.Contains(address, "?") || strings.Contains(u.Path, "/.well-known/")):
 			return p.fail(foci.Invalid, "the issuer has a query, or is the address of a discovery document", "use the value of the field issuer in that document")
 		case slices.Contains(p.Hosts, address) && (u.RawQuery != "" || strings.Trim(u.Path, "/") != ""):
@@ -207,9 +207,9 @@ func (p *Provider) checkCA() error {
 func (p *Provider) checkSettings() error {
 	switch {
 	case len(p.audiences()) == 0:
-		return p.fail(foci.Invalid, "no audience is accepted, so every token would be refused", "set --client-id or --audience")
+		return p.refuseField("client_id", "no audience is accepted, so every token would be refused", "set a client ID or an audience", "--client-id or --audience")
 	case p.ClientID == "" && (len(p.Scopes) > 0 || p.UserInfo):
-		return p.fail(foci.Invalid, "--scope and --user-info apply only to logins, which need a client ID", "set --client-id")
+		return p.refuseField("client_id", "scopes and user info apply only to logins, which need a client ID", "set a client ID", "--client-id")
 	case max(len(p.Audiences), len(p.Scopes), len(p.Hosts)) > MaxList:
 		return p.fail(foci.Invalid, fmt.Sprintf("there are more than %d audiences, scopes or hosts", MaxList), "remove some")
 	case len(p.Blocked) > MaxBlocked:
@@ -233,4 +233,11 @@ func isWord(s string) bool {
 // isText reports whether s has 1 to MaxText bytes of printable characters.
 func isText(s string) bool {
 	return s != "" && len(s) <= MaxText && utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) })
+}
+
+// refuseField returns the error for an invalid setting. The command performs the fix, and may be empty.
+func (p *Provider) refuseField(field, msg, fix, command string) *foci.Error {
+	e := p.fail(foci.Invalid, msg, fix, command)
+	e.Field = field
+	return e
 }

@@ -52,7 +52,7 @@ func (r record) provider(name string, version foci.Version) (*Provider, error) {
 	p.Name, p.Version, p.sealed, p.ended = name, version, r.Secrets, r.Ended
 	p.Rules = withoutGuards(p.Rules)
 	if version.IsZero() {
-		return nil, p.fail(foci.NotFound, "there is no such provider", "list the providers with foci provider ls")
+		return nil, p.fail(foci.NotFound, "there is no such provider", "list the providers", "foci provider ls")
 	}
 	return p, nil
 }
@@ -87,7 +87,7 @@ func (s Store) Add(ctx context.Context, p Provider, secrets Secrets) error {
 	}
 	_, err = s.table().Put(ctx, p.Name, r, foci.Version{})
 	if foci.KindOf(err) == foci.PreconditionFailed {
-		return p.fail(foci.PreconditionFailed, "the provider already exists", "change it with foci provider set "+p.Name)
+		return p.fail(foci.PreconditionFailed, "the provider already exists", "change it", "foci provider set "+p.Name)
 	}
 	return err
 }
@@ -146,7 +146,7 @@ func (s Store) newRecord(ctx context.Context, p Provider, secrets Secrets) (r re
 		return r, err
 	}
 	if p.ClientID == "" && r.Secrets.ClientSecret != nil {
-		return r, p.fail(foci.Invalid, "a client secret has no effect without a client ID", `set --client-id, or remove the secret with --client-secret ""`)
+		return r, p.refuseField("client_id", "a client secret has no effect without a client ID", "set a client ID, or remove the secret", `--client-secret ""`)
 	}
 	return r, nil
 }

@@ -67,11 +67,10 @@ func (k *keySync) sync(ctx context.Context) {
 	}
 }
 
-// retries reports whether another attempt follows an error. The S3 library has already retried the source's errors.
+// retries reports whether another attempt follows an error. The S3 library has already retried an unreachable source.
 func (k *keySync) retries(err error) bool {
-	kind := foci.KindOf(err)
 	return !k.last && (errors.Is(err, errChanged) || errors.Is(err, errUnconfirmed) ||
-		kind == foci.PreconditionFailed || kind == foci.Busy || kind == foci.OutcomeUnknown || kind == foci.NoQuorum)
+		foci.KindOf(err) == foci.PreconditionFailed || foci.IsTemporary(err) && foci.KindOf(err) != foci.Unreachable)
 }
 
 func (k *keySync) fail(ctx context.Context, e *entry, err error) {

@@ -118,5 +118,5 @@ func isOutage(err error) bool {
 	if errors.Is(err, foci.ErrQuotaExceeded) || s3store.Code(err) != "" && s3store.Classify(err) == s3store.Down {
 		return true
 	}
-	return slices.Contains([]foci.Kind{foci.Unreachable, foci.NoQuorum, foci.OutcomeUnknown, foci.Busy, foci.ReadOnly, foci.Stalled}, foci.KindOf(err))
+	return foci.IsTemporary(err) || foci.KindOf(err) == foci.ReadOnly
 }

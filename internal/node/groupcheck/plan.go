@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -157,7 +158,7 @@ func Admit(q *status.GroupsRequest, p *report.GroupPlan) error {
 			}
 			return &foci.Error{
 				Kind: foci.TooLarge, Where: where, Fix: fix,
-				Msg: fmt.Sprintf("too little space: the disk of backend %s on node %s would receive about %d bytes, and has %d bytes free", c.Backend.Short(), c.Node, c.DiskBytes, c.Free),
+				Msg: fmt.Sprintf("too little space: the disk of backend %s on node %s would receive about %v, and has %v free", c.Backend.Short(), c.Node, display.Size(c.DiskBytes), display.Size(c.Free)),
 			}
 		}
 	}
@@ -209,7 +210,7 @@ func apply(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, p
 	next, err := convert(l, q, want, p.Absent, failed)
 	var blocked *foci.Error
 	if r != nil && errors.As(err, &blocked) && blocked.Kind == foci.NoQuorum {
-		blocked.Fix = replaceOrCancel // The target groups of a running change cannot be replaced.
+		blocked.Fix, blocked.Command = replaceOrCancel, "" // The target groups of a running change cannot be replaced.
 	}
 	isRepeated := want.Equal(l.TargetOf(p.Bucket)) && !l.MayLeave(p.Bucket)
 	// A conversion that only shrinks copies can start while backends are down, and so can the reversal of a change of the code.

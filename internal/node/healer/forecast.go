@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci/internal/cluster/healplan"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
@@ -65,7 +66,7 @@ func (f *forecast) run(forecaster *healplan.Forecaster, l *layout.Snapshot, seen
 	began := time.Now()
 	for _, g := range forecaster.Forecast(l, seen) {
 		f.gaps = append(f.gaps, status.HealingGap{
-			Reason: string(g.Reason), Group: g.Group, Backend: g.Backend, Node: g.Node, Text: g.Text, Excess: g.Excess,
+			Reason: string(g.Reason), Group: g.Group, Backend: g.Backend, Node: peer.NodeName(l, g.Node), Why: g.Text, Excess: g.Excess,
 		})
 	}
 	reuse := reusePerBackend*time.Duration(len(l.Backends)) + reusePerBucket*time.Duration(len(l.Buckets))

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/healplan"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/healing"
 )
@@ -185,12 +186,17 @@ func (h *Healer) commit(ctx context.Context, w *watch, base *layout.Snapshot, d 
 func reportOf(l *layout.Snapshot, d *healplan.Decision, leads bool, failure string) *status.Healing {
 	r := &status.Healing{Epoch: l.Epoch, IsLeader: leads, Error: failure}
 	if l.IsAutomatic() {
-		r.Placement = &status.PlacementProgress{Final: d.IsPlaced, BytesLeft: d.BytesLeft}
+		r.Placement = &status.PlacementProgress{Epoch: l.Epoch, Final: d.IsPlaced, BytesLeft: d.BytesLeft}
 	}
 	for _, w := range d.Waits {
-		r.Waits = append(r.Waits, status.HealingWait{
-			Reason: string(w.Reason), Backend: w.Backend, Group: w.Group, Node: w.Node, Left: w.Left, Text: w.Text, Steps: w.Fix,
-		})
+		wait := status.HealingWait{
+			Reason: string(w.Reason), Node: peer.NodeName(l, w.Node), Backend: w.Backend, Group: w.Group,
+			Why: w.Text, Remedy: w.Fix.String(), Remaining: w.Left,
+		}
+		for _, step := range w.Fix {
+			wait.Steps = append(wait.Steps, status.RemedyStep(step))
+		}
+		r.Waits = append(r.Waits, wait)
 	}
 	for _, m := range d.Maintenance {
 		r.Maintenance = append(r.Maintenance, layout.Maintenance(m))

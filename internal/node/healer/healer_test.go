@@ -185,7 +185,7 @@ func TestStatusIsFresh(t *testing.T) {
 		h.after(idlePause, func() {})
 		h.after(0, func() { h.down = h.nodes[3] })
 		s, err := h.healer.Status(t.Context())
-		if err != nil || !s.IsLeader || len(s.Waits) != 1 || s.Waits[0].Left != layout.DefaultNodeDelay {
+		if err != nil || !s.IsLeader || len(s.Waits) != 1 || s.Waits[0].Remaining != layout.DefaultNodeDelay {
 			t.Errorf("the status is %+v, %v; want the leader's wait with the full delay", s, err)
 		}
 	})

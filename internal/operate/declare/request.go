@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -255,18 +254,8 @@ func (emptyBuckets) run(ctx context.Context, p *Plan, name string, dryRun bool) 
 	ctx, cancel := context.WithTimeout(ctx, p.options.Timeout)
 	defer cancel()
 	err := bucketadmin.Remove(ctx, p.cl, name, client.BucketOptions{DryRun: dryRun, Why: p.why})
-	if foci.KindOf(err) == foci.Invalid && !IsTemporary(err) { // The bucket's state prevents the removal, and the request itself is valid.
+	if foci.KindOf(err) == foci.Invalid && !foci.IsTemporary(err) { // The bucket's state prevents the removal, and the request itself is valid.
 		return foci.Errorf(foci.PreconditionFailed, "%w", err)
 	}
 	return err
-}
-
-// IsTemporary reports whether a refusal asks the caller to try again later.
-func IsTemporary(err error) bool {
-	for ; err != nil; err = errors.Unwrap(err) {
-		if e, ok := err.(*foci.Error); ok && e.RetryAfter > 0 {
-			return true
-		}
-	}
-	return false
 }

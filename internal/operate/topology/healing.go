@@ -47,26 +47,13 @@ type HealingStatus struct {
 	Placement *PlacementProgress `json:"placement,omitempty"`
 }
 
-// PlacementProgress says how much work automatic placement has left.
-type PlacementProgress struct {
-	Epoch foci.Epoch `json:"epoch"` // Epoch is the epoch of the layout that the keeper has examined.
-	// Final reports that no data has to move. Otherwise data is moving, or a [HealingWait] gives the reason.
-	Final bool `json:"final"`
-	// BytesLeft estimates the size of the running and the future moves.
-	BytesLeft int64 `json:"bytes_left"`
-}
-
-// HealingGap describes a working disk that healing could not rebuild if the disk failed.
-type HealingGap struct {
-	Reason  string         `json:"reason"` // Reason is the code that healing would report while it waited; see [HealingWait].
-	Group   foci.Group     `json:"group"`  // Group is zero for the automatically placed disks, which share one entry.
-	Backend foci.BackendID `json:"backend"`
-	Node    string         `json:"node"` // Node is the name of the backend's node.
-	Why     string         `json:"why"`
-	// Excess is the fraction of the group's data that must be deleted to make room, or zero if deleting cannot help.
-	// It is always zero for automatically placed disks.
-	Excess float64 `json:"excess,omitempty"`
-}
+// These parts of a [HealingStatus] come unchanged from the keeper.
+type (
+	PlacementProgress = status.PlacementProgress
+	HealingGap        = status.HealingGap
+	HealingWait       = status.HealingWait
+	RemedyStep        = status.RemedyStep
+)
 
 // Maintenance is a period in which healing is suspended.
 type Maintenance struct {
@@ -90,30 +77,6 @@ type HealingBackend struct {
 	Cause string         `json:"cause"` // Cause is "disk-failed", "disk-failing" or "node-down".
 	// Retired reports that the disk has produced too many errors, so that only a blank disk can take its place.
 	Retired bool `json:"retired,omitempty"`
-}
-
-// HealingWait is a problem on which healing does not act at the moment.
-type HealingWait struct {
-	// Reason is a short code, such as "delay" or "no-room". The page docs/manual/failures.md lists the codes.
-	Reason string `json:"reason"`
-	Node   string `json:"node"` // Node is the name of the affected node. It is empty if automatic placement is waiting.
-	// Backend and Group are zero if the wait concerns the whole node. Group is also zero for an automatically placed disk.
-	Backend foci.BackendID `json:"backend,omitzero"`
-	Group   foci.Group     `json:"group,omitempty"`
-	Why     string         `json:"why"`
-	Remedy  string         `json:"remedy,omitempty"` // Remedy is empty if the operator need not do anything.
-	// Steps has the parts of Remedy. The first step is the recommended step.
-	Steps []RemedyStep `json:"steps,omitempty"`
-	// Remaining is the rest of a delay, or zero if the wait has no known end.
-	Remaining time.Duration `json:"remaining_ns,omitempty"`
-}
-
-// RemedyStep is one way to end a problem.
-type RemedyStep struct {
-	Text      string   `json:"text"`                 // Text contains every entry of Commands and See.
-	Commands  []string `json:"commands,omitempty"`   // Commands holds the command lines that perform the step. A word in capitals is a placeholder.
-	See       []string `json:"see,omitempty"`        // See holds the command lines that only show information.
-	LosesData bool     `json:"loses_data,omitempty"` // LosesData reports that the step deletes data, or gives up data that could still return.
 }
 
 // HealingAction is a layout change that healing has made.
@@ -151,17 +114,12 @@ func Healing(ctx context.Context, c *client.Client) (*HealingStatus, error) {
 func describeHealing(l *layout.Snapshot, r *status.Healing) *HealingStatus {
 	s := &HealingStatus{
 		HealingPolicy: HealingPolicy(l.HealingPolicy()), Error: peer.WithNodeNames(l, r.Error),
-		Maintenance: []Maintenance{}, Backends: []HealingBackend{}, Waits: []HealingWait{}, Actions: []HealingAction{},
-		Gaps: []HealingGap{},
-	}
-	if p := r.Placement; p != nil {
-		s.Placement = &PlacementProgress{Epoch: r.Epoch, Final: p.Final, BytesLeft: p.BytesLeft}
+		Maintenance: []Maintenance{}, Backends: []HealingBackend{}, Actions: []HealingAction{},
+		Gaps: []HealingGap{}, Waits: append([]HealingWait{}, r.Waits...), Placement: r.Placement,
 	}
 	if s.Enabled { // The keeper may have computed the gaps before healing was turned off.
 		s.GapsPending = r.GapsPending
-		for _, g := range r.Gaps {
-			s.Gaps = append(s.Gaps, HealingGap{Reason: g.Reason, Group: g.Group, Backend: g.Backend, Node: peer.NodeName(l, g.Node), Why: g.Text, Excess: g.Excess})
-		}
+		s.Gaps = append(s.Gaps, r.Gaps...)
 	}
 	for _, m := range l.Maintenance {
 		if i := slices.IndexFunc(r.Maintenance, func(timed layout.Maintenance) bool { return timed.Since == m.Since }); i >= 0 {
@@ -177,13 +135,6 @@ func describeHealing(l *layout.Snapshot, r *status.Healing) *HealingStatus {
 		if state != "" && !slices.ContainsFunc(s.Backends, func(b HealingBackend) bool { return b.ID == v.ID }) {
 			s.Backends = append(s.Backends, HealingBackend{ID: v.ID, Node: peer.NodeName(l, v.Node), Group: v.Group, State: state, Cause: string(v.Cause), Retired: v.Retired})
 		}
-	}
-	for _, w := range r.Waits {
-		wait := HealingWait{Reason: w.Reason, Node: peer.NodeName(l, w.Node), Backend: w.Backend, Group: w.Group, Why: w.Text, Remedy: w.Steps.String(), Remaining: w.Left}
-		for _, step := range w.Steps {
-			wait.Steps = append(wait.Steps, RemedyStep(step))
-		}
-		s.Waits = append(s.Waits, wait)
 	}
 	for _, e := range l.History {
 		if what, isAction := strings.CutPrefix(e.Why, status.HealingPrefix); isAction {

@@ -19,8 +19,8 @@ func (l *LayoutStatus) Disks() []LayoutBackend {
 	return slices.DeleteFunc(l.AllBackends(), func(b LayoutBackend) bool { return l.Automatic && !b.Disk.IsZero() && b.Disk != b.ID })
 }
 
-// addDiskFields copies the fields of automatic placement to a request. An older node ignores those fields, so
-// addDiskFields refuses any combination in which such a node would apply only the rest of the request.
+// addDiskFields copies the fields of automatic placement to a request. It refuses combinations, because a node would
+// ignore the limits beside Cancel, and the other changes beside a conditional switch of the placement.
 func (ch *LayoutChange) addDiskFields(q *status.ChangeRequest) error {
 	q.Limits, q.AcceptLower = ch.Limits, ch.AcceptLower
 	switch {

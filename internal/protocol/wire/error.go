@@ -20,6 +20,8 @@ type Error struct {
 	Overload   Overload    // Overload is set with Busy. It is omitted from the encoding when zero.
 	OverQuota  OverQuota   // OverQuota is set if a quota has refused the request. It is omitted from the encoding when empty.
 	Cause      Cause       // Cause identifies other refusals. It is omitted from the encoding when zero.
+	// Field and Command are those of [foci.Error]. They are omitted from the encoding when both are empty.
+	Field, Command string
 }
 
 // Cause identifies a refusal that its kind does not describe precisely enough. A receiver ignores
@@ -53,17 +55,23 @@ func (e *Error) Append(b []byte) []byte {
 	b = codec.AppendU32(b, uint32(min(e.RetryAfter/time.Millisecond, 1<<31)))
 	b = codec.AppendString(b, e.Text[:min(len(e.Text), MaxErrorText)])
 	b = append(b, e.From[:]...)
-	if e.Overload != 0 || e.OverQuota != "" || e.Cause != 0 {
+	hasFacts := e.Field != "" || e.Command != ""
+	hasCause := e.Cause != 0 || hasFacts
+	if e.Overload != 0 || e.OverQuota != "" || hasCause {
 		b = append(b, byte(e.Overload))
 	}
-	if e.OverQuota != "" || e.Cause != 0 {
+	if e.OverQuota != "" || hasCause {
 		b = codec.AppendBool(b, e.OverQuota != "")
 	}
 	if e.OverQuota != "" {
 		b = codec.AppendString(b, string(e.OverQuota[:min(len(e.OverQuota), MaxErrorText)]))
 	}
-	if e.Cause != 0 {
+	if hasCause {
 		b = append(b, byte(e.Cause))
+	}
+	if hasFacts {
+		b = codec.AppendString(b, e.Field[:min(len(e.Field), MaxErrorText)])
+		b = codec.AppendString(b, e.Command[:min(len(e.Command), MaxErrorText)])
 	}
 	return b
 }
@@ -87,5 +95,9 @@ func (e *Error) Decode(r *codec.Reader) {
 	}
 	if e.Cause = 0; r.More() {
 		e.Cause = Cause(r.U8())
+	}
+	e.Field, e.Command = "", ""
+	if r.More() {
+		e.Field, e.Command = r.String(MaxErrorText), r.String(MaxErrorText)
 	}
 }

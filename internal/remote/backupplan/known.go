@@ -142,7 +142,7 @@ func parseKnown(text []byte) (k Known, err error) {
 		return nil, nil
 	}
 	if err := json.Unmarshal(text, &k); err != nil {
-		return nil, &foci.Error{Kind: foci.Corrupt, Where: Repositories.String(), Msg: "the list of repositories cannot be read", Err: err, Fix: "remove the record with foci rm"}
+		return nil, &foci.Error{Kind: foci.Corrupt, Where: Repositories.String(), Msg: "the list of repositories cannot be read", Err: err, Fix: "remove the record", Command: "foci rm"}
 	}
 	return k, nil
 }

@@ -57,7 +57,7 @@ type Spec struct {
 func SpecOf(j *job.Job) (Spec, error) {
 	var s Spec
 	if j.Kind != job.Backup {
-		return s, &foci.Error{Kind: foci.Invalid, Where: "job " + j.Name, Msg: "the job is not a backup schedule", Fix: "list the schedules with foci backups schedule ls"}
+		return s, &foci.Error{Kind: foci.Invalid, Where: "job " + j.Name, Msg: "the job is not a backup schedule", Fix: "list the schedules", Command: "foci backups schedule ls"}
 	}
 	d := json.NewDecoder(bytes.NewReader(j.Spec))
 	d.DisallowUnknownFields()

@@ -176,6 +176,6 @@ func RequireComplete(s *job.Status) error {
 	}
 	return &foci.Error{
 		Kind: foci.PreconditionFailed, Where: "backup " + m.Backup, Msg: "the backup is incomplete: " + display.Text(m.Omitted),
-		Fix: "remove the cause, or select the other buckets with foci backups schedule set --bucket",
+		Fix: "remove the cause, or select the other buckets", Command: "foci backups schedule set --bucket",
 	}
 }

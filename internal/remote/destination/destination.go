@@ -117,7 +117,7 @@ func (d *Destination) Require(kinds ...Kind) error {
 		names = append(names, string(k))
 	}
 	return d.fail(foci.Invalid, fmt.Sprintf("the destination has the kind %s, but this use needs %s", d.Kind, strings.Join(names, " or ")),
-		"list the destinations with foci destination ls")
+		"list the destinations", "foci destination ls")
 }
 
 // TLS returns the TLS configuration for connections to the destination.
@@ -130,8 +130,8 @@ func (d *Destination) TLS() *tls.Config {
 	return c
 }
 
-func (d *Destination) fail(kind foci.Kind, msg, fix string) error {
-	return &foci.Error{Kind: kind, Where: "destination " + d.Name, Msg: msg, Fix: fix}
+func (d *Destination) fail(kind foci.Kind, msg, fix string, commands ...string) error {
+	return &foci.Error{Kind: kind, Where: "destination " + d.Name, Msg: msg, Fix: fix, Command: strings.Join(commands, " or ")}
 }
 
 // CheckName fails with Invalid unless name can be the name of a destination. A name never contains a colon or a

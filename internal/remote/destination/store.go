@@ -63,7 +63,7 @@ func (r record) destination(name string, version foci.Version) (*Destination, er
 		d.Address, d.plainURL = shown, d.Address
 	}
 	if version.IsZero() {
-		return nil, d.fail(foci.NotFound, "there is no such destination", "list the destinations with foci destination ls")
+		return nil, d.fail(foci.NotFound, "there is no such destination", "list the destinations", "foci destination ls")
 	}
 	return d, nil
 }
@@ -116,7 +116,7 @@ func (s *Store) Add(ctx context.Context, d Destination, secret Secret) error {
 	d.Created, d.Version = time.Now().UTC(), foci.Version{}
 	err := ordinary.write(ctx, d, &secret)
 	if foci.KindOf(err) == foci.PreconditionFailed {
-		return d.fail(foci.PreconditionFailed, "the destination already exists", "change it with foci destination set "+d.Name)
+		return d.fail(foci.PreconditionFailed, "the destination already exists", "change it", "foci destination set "+d.Name)
 	}
 	return err
 }

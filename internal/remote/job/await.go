@@ -53,7 +53,7 @@ func refusePaused(s *Status) error {
 	if s.Health != Paused {
 		return nil
 	}
-	return &foci.Error{Kind: foci.Invalid, Where: "job " + s.Name, Msg: "the job is paused and has not caught up", Fix: "resume it with foci jobs resume"}
+	return &foci.Error{Kind: foci.Invalid, Where: "job " + s.Name, Msg: "the job is paused and has not caught up", Fix: "resume it", Command: "foci jobs resume"}
 }
 
 // onClockOf converts a local time to the latest time that a node's clock may have shown at that moment. It returns t if
@@ -96,7 +96,7 @@ func (s Store) Drain(ctx context.Context, name string) (Status, error) {
 func (s Store) RunRound(ctx context.Context, name string) (Status, error) {
 	asked, err := s.Update(ctx, name, func(j *Job) error {
 		if j.Paused {
-			return &foci.Error{Kind: foci.Invalid, Where: "job " + name, Msg: "the job is paused", Fix: "resume it with foci jobs resume"}
+			return &foci.Error{Kind: foci.Invalid, Where: "job " + name, Msg: "the job is paused", Fix: "resume it", Command: "foci jobs resume"}
 		}
 		j.askCompare()
 		return nil

@@ -238,7 +238,7 @@ func parseDefinitions(text []byte) ([]Job, error) {
 var ErrDamaged = errors.New("the record is not valid")
 
 func damaged(n foci.Name, err error) error {
-	return &foci.Error{Kind: foci.Internal, Where: n.String(), Msg: "cannot be read", Err: fmt.Errorf("%w: %w", ErrDamaged, err), Fix: "remove the record with foci rm"}
+	return &foci.Error{Kind: foci.Internal, Where: n.String(), Msg: "cannot be read", Err: fmt.Errorf("%w: %w", ErrDamaged, err), Fix: "remove the record", Command: "foci rm"}
 }
 
 // Restored returns the content that a restore must store as [Definitions], given the content in the

@@ -69,7 +69,7 @@ func find(all []Job, name string) (int, error) {
 	if i := slices.IndexFunc(all, func(j Job) bool { return j.Name == name }); i >= 0 {
 		return i, nil
 	}
-	return 0, &foci.Error{Kind: foci.NotFound, Where: "job " + foci.Clip(name), Msg: "there is no such job", Fix: "run foci jobs to list the jobs"}
+	return 0, &foci.Error{Kind: foci.NotFound, Where: "job " + foci.Clip(name), Msg: "there is no such job", Fix: "list the jobs", Command: "foci jobs"}
 }
 
 // errUnchanged ends an edit that has nothing to write.

@@ -149,7 +149,7 @@ func Create(ctx context.Context, cl *client.Client, clusterKeyFile, path string)
 func notWritten(path string, err error) error {
 	return &foci.Error{
 		Kind: foci.ReadOnly, Where: path, Msg: "cannot be written", Err: vfs.Cause(err),
-		Fix: "run the command as the node's user, or choose another file with foci recovery-key create --out",
+		Fix: "run the command as the node's user, or choose another file", Command: "foci recovery-key create --out",
 	}
 }
 

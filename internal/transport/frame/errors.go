@@ -50,7 +50,7 @@ func DecodeError(peer foci.NodeID, header []byte) error {
 	if !e.Node.IsZero() {
 		where = "node " + e.Node.Short()
 	}
-	e.err = &foci.Error{Kind: w.Kind, Where: where, Msg: w.Text, RetryAfter: w.RetryAfter}
+	e.err = &foci.Error{Kind: w.Kind, Where: where, Msg: w.Text, Field: w.Field, Command: w.Command, RetryAfter: w.RetryAfter}
 	switch {
 	case w.OverQuota != "":
 		e.err.Err = foci.Cause(w.OverQuota)
@@ -83,6 +83,7 @@ func (o overloaded) Unwrap() error { return o.error }
 // EncodeError converts err to its wire form.
 func EncodeError(err error) wire.Error {
 	w := wire.Error{Kind: foci.KindOf(err), Text: err.Error(), OverQuota: wire.OverQuotaOf(err)}
+	w.Field, w.Command = foci.FieldOf(err), foci.CommandOf(err)
 	switch {
 	case errors.Is(err, ErrOtherProtocol):
 		w.Cause = wire.CauseProtocol

@@ -66,7 +66,7 @@ func opensForeignData(t *testing.T, writer, reader string) {
 	tree := c.files(writer, "home", "folder")
 	c.run(writer, nil, "fs", "check", "home", "--recover-silent") // The test program exits like a crashed mount, which would delay the backup.
 	c.awaitShards()
-	c.run(writer, nil, "backups", "create", "--plain", "--incremental", backup)
+	c.run(writer, nil, "backups", "create", "--plain", backup)
 	compare := func(c *cluster) {
 		t.Helper()
 		for _, o := range objects {
