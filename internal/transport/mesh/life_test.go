@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -310,6 +311,36 @@ func TestWiden(t *testing.T) {
 		}
 		for _, got := range all {
 			if o := get(t, got); o.err != nil {
+				t.Fatal(o.err)
+			}
+		}
+	})
+}
+
+// A download is a small request with a large response, so the bytes that a channel sends do not show its load.
+func TestDownloadsUseAllBulkChannels(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		server, client := startNode(t, 1), startClient(t)
+		l := connect(t, client, server, false)
+		var held []*Incoming
+		var all []<-chan outcome
+		for range 2 * DefaultChannels[foci.Bulk] {
+			all = append(all, ask(t, l, &Request{Class: foci.Bulk, Method: methodHold}))
+			held = append(held, <-server.held)
+			synctest.Wait() // A new channel has opened.
+		}
+		used := 0
+		for _, c := range l.Stats().Channels {
+			if c.Class == foci.Bulk && c.InFlight > 0 {
+				used++
+			}
+		}
+		if used != DefaultChannels[foci.Bulk] {
+			t.Errorf("%d downloads use %d channels, want %d", len(all), used, DefaultChannels[foci.Bulk])
+		}
+		for i, in := range held {
+			in.Reply(nil, nil)
+			if o := get(t, all[i]); o.err != nil {
 				t.Fatal(o.err)
 			}
 		}

@@ -25,6 +25,13 @@ const (
 	busyBytes    = 256 << 10
 )
 
+// isBusy reports whether a channel of a class is busy. One bulk request suffices, because a download's size is unknown
+// when its request is sent, and a single core decrypts all responses of a channel.
+func isBusy(class foci.Class, ch *stream.Client) bool {
+	requests, bytes := ch.Load()
+	return requests >= busyRequests || bytes >= busyBytes || class == foci.Bulk && requests > 0
+}
+
 // Peer describes a node to connect to.
 type Peer struct {
 	Node  foci.NodeID
@@ -236,11 +243,10 @@ func (l *Link) pick(class foci.Class, avoid link.Conn) *stream.Client {
 		if ch.ID == avoid {
 			continue
 		}
-		n, b := ch.Load()
-		if n < busyRequests && b < busyBytes {
+		if !isBusy(class, ch) {
 			return ch
 		}
-		if best == nil || cost(n, b) < cost(best.Load()) {
+		if best == nil || cost(ch.Load()) < cost(best.Load()) {
 			best = ch
 		}
 	}
