@@ -254,7 +254,11 @@ func (s *Session) requireRemovable(ctx context.Context, name string) error {
 
 // changeBucket asks a node to create or remove a bucket; see [Client.changeLayout].
 func (c *Client) changeBucket(ctx context.Context, q *status.BucketRequest, o *BucketOptions) error {
-	return c.changeLayout(ctx, &status.ChangeRequest{Bucket: q, Why: cmp.Or(o.Why, peer.DefaultWhy)}, o.DryRun)
+	err := c.changeLayout(ctx, &status.ChangeRequest{Bucket: q, Why: cmp.Or(o.Why, peer.DefaultWhy)}, o.DryRun)
+	if err == nil && q.Remove && !o.DryRun { // A client that gets an older layout would write into the removed bucket's placement.
+		c.peer.AwaitConnected(ctx, c.layout.Epoch())
+	}
+	return err
 }
 
 // changeLayout asks a node to change the layout, and waits until the client has the new layout.

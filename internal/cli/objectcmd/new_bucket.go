@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
 // bucketIsMissing reports whether a bucket is known not to exist, so that a write would create it. A write
@@ -31,25 +32,31 @@ func bucketIsMissing(ctx context.Context, s *client.Session, bucket string, time
 }
 
 // prepareBucket reports whether a write creates its bucket. If the write would not give the new bucket the default
-// redundancy, prepareBucket creates the bucket itself. That happens if a removed bucket of that name has left another
-// placement behind, or if the default that the write would use is outdated.
+// settings, prepareBucket creates the bucket itself. That happens if a removed bucket or an interrupted creation has left
+// something under the name, or if the default that the write would use is outdated.
 func prepareBucket(ctx context.Context, s *client.Session, bucket string) (isNew bool, err error) {
-	l := peer.Of(s.Client()).Layout()
-	if !l.InheritsPlacement(bucket) && !l.IsDefaultOutdated() {
-		return bucketIsMissing(ctx, s, bucket, probeTimeout), nil
+	l, timeout := peer.Of(s.Client()).Layout(), probeTimeout
+	isMisplaced := l.InheritsPlacement(bucket) || l.IsDefaultOutdated()
+	if isMisplaced {
+		timeout = creationTimeout
 	}
-	if !bucketIsMissing(ctx, s, bucket, creationTimeout) {
+	if !bucketIsMissing(ctx, s, bucket, timeout) {
 		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(client.WithTrace(ctx, 0), creationTimeout)
 	defer cancel()
+	if !isMisplaced && !l.Buckets[bucket].Removed {
+		if _, err := s.Stat(ctx, reserved.Name(reserved.Marker, bucket)); err != nil { // A missing bucket's marker is pending.
+			return true, nil
+		}
+	}
 	_, err = s.MakeBucket(ctx, bucket, client.BucketSpec{Why: command.Invocation()})
 	if errors.Is(err, client.ErrBucketExists) {
 		return false, nil
 	}
 	// Without the right to create the bucket, let the write use an earlier default, which is still a valid redundancy.
 	// The exception is a wide default code, which raises the default replicas to as many as 13.
-	if foci.KindOf(err) == foci.Denied && !l.Buckets[bucket].Removed && !l.NewPlacement().Code.IsWide() {
+	if foci.KindOf(err) == foci.Denied && (!isMisplaced || !l.Buckets[bucket].Removed && !l.NewPlacement().Code.IsWide()) {
 		return true, nil
 	}
 	if foci.KindOf(err) == foci.Denied {
