@@ -3,12 +3,14 @@ package client_test
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcontent"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -144,6 +146,11 @@ func TestQuotaCountsUncompressedContent(t *testing.T) {
 		b.wantRefusal(b.put("b", 40<<10+1, client.PutOptions{}))
 		b.wantRefusal(b.put("b", 40<<10+1, client.PutOptions{IfAbsent: true}))
 		b.wantRefusal(b.put("b", foci.MaxPayload+1, client.PutOptions{}))
+		err := b.put("b", 3*foci.MaxPayload, client.PutOptions{})
+		want := "the upload of 12MiB does not fit: bucket counted would exceed its quota of 100KiB"
+		if got := wire.OverQuotaOf(err).Error(); !strings.HasPrefix(got, want) {
+			t.Errorf("the refusal is %q, want %q", got, want)
+		}
 		b.store("b", 40<<10)
 	})
 }

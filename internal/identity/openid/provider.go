@@ -207,9 +207,9 @@ func (p *Provider) checkCA() error {
 func (p *Provider) checkSettings() error {
 	switch {
 	case len(p.audiences()) == 0:
-		return p.refuseField("client_id", "no audience is accepted, so every token would be refused", "set a client ID or an audience", "--client-id or --audience")
+		return p.refuseField("client_id", "no audience is accepted, so every token would be refused", "name the application", "--client-id or --audience")
 	case p.ClientID == "" && (len(p.Scopes) > 0 || p.UserInfo):
-		return p.refuseField("client_id", "scopes and user info apply only to logins, which need a client ID", "set a client ID", "--client-id")
+		return p.refuseField("client_id", "scopes and user info apply only to logins, which need a client ID", "name the application", "--client-id")
 	case max(len(p.Audiences), len(p.Scopes), len(p.Hosts)) > MaxList:
 		return p.fail(foci.Invalid, fmt.Sprintf("there are more than %d audiences, scopes or hosts", MaxList), "remove some")
 	case len(p.Blocked) > MaxBlocked:

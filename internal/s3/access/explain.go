@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/identity/account"
@@ -127,7 +126,7 @@ func (a Authorizer) ExplainFor(ctx context.Context, users account.Users, s accou
 	client, err := users.Describe(ctx, s)
 	if account.HasNoAccess(err) {
 		e := query.accesses()[0].explanation(ByAccount)
-		e.Reason = strings.TrimPrefix(err.Error(), foci.Denied.String()+": ")
+		e.Reason = err.Error()
 		return e, nil
 	}
 	if err != nil {

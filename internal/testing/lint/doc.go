@@ -44,6 +44,7 @@ var Rules = []Rule{
 	{"known kinds of files", KnownKinds},
 	{"files and sockets", Outside},
 	{"simulated time", SimulatedTime},
+	{"error texts", ErrorTexts},
 	{"architecture symbols", ArchitectureSymbols},
 	{"contributing symbols", ContributingSymbols},
 	{"dependencies have reasons", DependencyReasons},

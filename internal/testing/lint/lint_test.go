@@ -60,6 +60,7 @@ func TestRulesCanFail(t *testing.T) {
 			"testdata/fuzz/FuzzX/notes: a file of an unknown kind",
 		},
 		"files and sockets":    {"client.go:15: os.Open", "client.go:16: net.Dial", "client.go:17: http.Get"},
+		"error texts":          {"prose.go:5: reads an error's text"},
 		"simulated time":       {"put_test.go:8: testcluster.New runs in real time", "put_test.go:9: testcluster.StartInRealTime runs in real time"},
 		"architecture symbols": {"`ring.Vanished` does not exist", "`ring.Table.NoSuchMethod` does not exist", "names 2 symbols", "internal/core/ring/lost.go does not exist"},
 		"contributing symbols": {"`ring.Nowhere` does not exist", "names 1 symbols"},
