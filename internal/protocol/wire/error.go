@@ -70,7 +70,7 @@ func (e *Error) Append(b []byte) []byte {
 		b = append(b, byte(e.Cause))
 	}
 	if hasFacts {
-		b = codec.AppendString(b, e.Field[:min(len(e.Field), MaxErrorText)])
+		b = codec.AppendString(codec.AppendBool(b, true), e.Field[:min(len(e.Field), MaxErrorText)])
 		b = codec.AppendString(b, e.Command[:min(len(e.Command), MaxErrorText)])
 	}
 	return b
@@ -97,7 +97,7 @@ func (e *Error) Decode(r *codec.Reader) {
 		e.Cause = Cause(r.U8())
 	}
 	e.Field, e.Command = "", ""
-	if r.More() {
+	if r.More() && r.U8() == 1 {
 		e.Field, e.Command = r.String(MaxErrorText), r.String(MaxErrorText)
 	}
 }
