@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3proto/iam"
