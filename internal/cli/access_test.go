@@ -126,7 +126,7 @@ func addProvider(t *testing.T, p *testprovider.Provider) {
 	wantLine(t, true, "provider set corp --audience account", "share the audience")
 	wantLine(t, true, "provider set corp --audience s3 --block ann --block bob", "^$")
 	wantLine(t, true, "provider set corp --unblock ann", "^$")
-	wantLine(t, false, "provider set corp --unblock ann", "not blocked")
+	wantLine(t, false, "provider set corp --unblock ann", `--unblock: .*"ann" is not in the list`)
 	wantLine(t, true, "provider show corp", `client secret +stored\naudiences +s3\nrule +analysts if groups=analytics\nrule +analysts if sub=job:\* and team=data\nblocked +bob\n$`)
 	wantLine(t, true, "provider ls", `corp +http://\S+ +foci +s3 +2\n`)
 	if out, _ := clitest.MustRun(t, "provider", "ls", "--json"); !strings.Contains(out, `"has_client_secret":true`) || strings.Contains(out, "sealed") {

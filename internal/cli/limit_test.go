@@ -22,7 +22,7 @@ func TestLimitCommands(t *testing.T) {
 		create()
 		wantLine(t, false, "limit set user alice", "nothing to change")
 		wantLine(t, false, "limit set user alice --bandwidth 5", "out of range")
-		wantLine(t, false, "limit set user alice --requests -1", "out of range")
+		wantLine(t, false, "limit set user alice --requests -1", "--requests: .*not negative")
 		wantLine(t, true, "limit set user alice --requests 5", "requests 5/s, bandwidth unlimited")
 		wantLine(t, true, "limit set user alice --bandwidth 1MiB", "requests 5/s, bandwidth 1MiB/s")
 		wantLine(t, true, "limit set role alice --requests 6", "role alice")

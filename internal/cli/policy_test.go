@@ -60,7 +60,7 @@ func TestPolicyCommands(t *testing.T) {
 			{true, "policy explain ListBuckets --user bob", "^allowed"},
 			{false, "policy rm home", "attached to user ann, role staff"},
 			{true, "policy detach home --user ann", "^$"},
-			{false, "policy detach home --user ann", "not attached"},
+			{false, "policy detach home --user ann", `"home" is not in the list`},
 			{true, "role set staff --policy=", "^$"},
 			{true, "policy rm home", "^$"},
 		} {

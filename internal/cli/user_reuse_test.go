@@ -32,7 +32,7 @@ func TestRemovedNamesAreRefused(t *testing.T) {
 		clitest.Setenv(t, "BOB_SECRET", "secret-of-bob")
 		for kind, text := range map[string]string{"user": "users: {bob: {secret: {env: BOB_SECRET}}}", "role": "roles: {bob: {}}"} {
 			clitest.WriteFile(t, file, []byte(text))
-			clitest.WantOutput(t, false, "(?s)name of a removed "+kind+".*--accept-risks", "apply", "-f", file)
+			clitest.WantOutput(t, false, "(?s)belonged to a removed "+kind+".*--accept-risks", "apply", "-f", file)
 			wantLine(t, false, kind+" set bob --rights=", "no such "+kind)
 			clitest.MustRun(t, "apply", "-f", file, "--accept-risks", "--yes")
 			wantLine(t, true, kind+" set bob --rights=", "")

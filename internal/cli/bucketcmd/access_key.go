@@ -52,13 +52,13 @@ func checkedArgs(count cobra.PositionalArgs, checks ...func(string) error) cobra
 // keyFlags holds the flags of foci access-key add.
 type keyFlags struct {
 	rights, expires, accessKey string
-	policies                   policyFlag
+	policies                   []string
 }
 
 // spec returns the key that the flags describe. It refuses empty values, which an unset shell variable produces.
 func (f *keyFlags) spec(c *cobra.Command, name string, now time.Time) (k account.KeySpec, err error) {
-	if err := f.policies.check(c, false); err != nil {
-		return k, err
+	if c.Flags().Changed("policy") && len(f.policies) == 0 {
+		return k, command.Usagef("--policy is empty: give it a value, or leave it out")
 	}
 	k.Name, k.Policies, k.AccessKey = name, f.policies, f.accessKey
 	if c.Flags().Changed("access-key") && f.accessKey == "" {
@@ -141,7 +141,7 @@ may have that access key.
 	c.Flags().StringVar(&flags.rights, "rights", "", "upper limit of the key's rights (default: the rights of the user)")
 	c.Flags().StringVar(&flags.expires, "expires", "", "duration such as 30d, or time, after which the key stops working (default: never)")
 	c.Flags().StringVar(&flags.accessKey, "access-key", "", "access key of the key (default: key~~USER~~NAME)")
-	flags.policies.add(c, "identity policies that narrow the key")
+	c.Flags().StringSliceVar(&flags.policies, "policy", nil, "identity policies that narrow the key, separated by commas")
 	secret.add(c)
 	r.Add(a, c)
 	return c

@@ -7,9 +7,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/buckets/bucketadmin"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cli/change"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/server/settings"
+	"github.com/foci-store/foci/internal/operate/declare"
 )
 
 const bucketSetHelp = `Change a bucket's settings. Omitted settings stay as they are. The command needs an administrator
@@ -48,52 +49,32 @@ func bucketSet(a *command.App) *cobra.Command {
 	r := command.Remote{TimeoutPerOperation: true}
 	c := &cobra.Command{Use: "set BUCKET", Short: short, Long: bucketSetHelp, Args: command.UsageArgs(cobra.ExactArgs(1))}
 	var move GroupRequest
-	var bytes settings.Size
 	f := c.Flags()
-	versioning := f.String("versioning", "", "versioning state: enabled or suspended")
-	f.Var(&bytes, "quota-bytes", "maximum total size, such as 100GiB; 0 removes the limit")
-	objects := f.Int64("quota-objects", 0, "maximum number of objects and versions; 0 removes the limit")
-	accepted := f.Bool("accept-low-redundancy", false, "keep foci doctor from reporting that the bucket depends on one node")
-	var s client.BucketSettings
-	AddCompressFlag(c, &s.Compression)
+	f.String("versioning", "", "versioning state: enabled or suspended")
+	f.Var(new(display.Size), "quota-bytes", "maximum total size, such as 100GiB; 0 removes the limit")
+	f.Int64("quota-objects", 0, "maximum number of objects and versions; 0 removes the limit")
+	f.Bool("accept-low-redundancy", false, "keep foci doctor from reporting that the bucket depends on one node")
+	f.String("publishers", "", "who may make the bucket's data public: admins, or also writers")
+	AddCompressFlag(c, new(client.Compression))
 	var encryption bucketEncryptionFlags
 	encryption.add(c)
-	var locking bucketLockFlags
-	locking.add(c)
+	new(bucketLockFlags).add(c)
+	change.Bind(c, "versioning=versioning", "quota-bytes=quota.bytes", "quota-objects=quota.objects", "accept-low-redundancy=accept_low_redundancy",
+		"publishers=publishers", "compress=compress", "encrypt=encryption", "object-lock=object_lock", "default-retention=default_retention")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		name, err := ParseName(args[0])
-		if err := cmp.Or(err, locking.parse(c)); err != nil {
+		name, errName := ParseName(args[0])
+		key, err := encryption.setting()
+		if err := cmp.Or(errName, err); err != nil {
 			return err
 		}
-		s.Versioning, s.Why = client.Versioning(*versioning), command.Invocation()
-		quota := client.Quota{Bytes: client.KeepLimit, Objects: client.KeepLimit}
-		if f.Changed("quota-bytes") {
-			quota.Bytes, s.Quota = int64(bytes), &quota
+		q := change.Request{In: declare.Buckets, Action: declare.Change, Name: name}
+		if key != nil {
+			q.Settings = declare.Settings{"encryption": key.Key}
 		}
-		if f.Changed("quota-objects") {
-			quota.Objects, s.Quota = *objects, &quota
+		q.Then = func(ctx context.Context, cl *client.Client) error {
+			return showSettings(ctx, a, cl, name, f.Changed("compress"), key != nil)
 		}
-		if f.Changed("accept-low-redundancy") {
-			s.LowRedundancyAccepted = accepted
-		}
-		switch s.Encryption, err = encryption.setting(); {
-		case err != nil:
-			return err
-		case f.Changed("versioning") && s.Versioning != client.VersioningEnabled && s.Versioning != client.VersioningSuspended:
-			return command.Usagef("--versioning %.40q: want enabled or suspended; versioning cannot be turned off", *versioning)
-		case *objects < 0:
-			return command.Usagef("--quota-objects %d: want a positive number, or 0 for no limit", *objects)
-		case s == client.BucketSettings{Why: s.Why} && locking.change == bucketadmin.LockChange{}:
-			return command.Usagef("nothing to change: give --groups, --erasure, --erasure-min-size, --versions, --age, --versioning, --quota-bytes, --quota-objects, --compress, --encrypt, --no-encrypt, --object-lock, --default-retention or --accept-low-redundancy")
-		}
-		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
-			defer cancel()
-			if err := locking.addTo(&s, cl.Bucket(name)); err != nil {
-				return err
-			}
-			return setBucket(ctx, a, cl, name, s)
-		})
+		return q.Run(c, a, &r)
 	}
 	move.extendBucketSet(c, a, &r)
 	addHistoryFlags(c, a, &r, &move)
@@ -101,26 +82,24 @@ func bucketSet(a *command.App) *cobra.Command {
 	return c
 }
 
-func setBucket(ctx context.Context, a *command.App, cl *client.Client, name string, s client.BucketSettings) error {
-	if err := cl.SetBucket(ctx, name, s); err != nil {
-		return err
-	}
+// showSettings prints a changed bucket. It mentions the compression and the encryption only if they were set.
+func showSettings(ctx context.Context, a *command.App, cl *client.Client, name string, compression, encryption bool) error {
 	b, err := cl.Session(client.SessionOptions{}).StatBucket(ctx, name)
 	if err != nil {
 		return err
 	}
 	suffix := lockSuffix(&b)
-	if s.Compression != "" {
+	if compression {
 		suffix += ", compression " + CompressionText(b.Compression)
 	}
-	if s.Compression != "" || s.Encryption != nil {
+	if compression || encryption {
 		defer ExplainCompression(a, &b)
 	}
 	if b.LowRedundancyAccepted {
 		suffix += ", low redundancy accepted"
 	}
 	return a.Print(b, func() error {
-		if s.Encryption != nil {
+		if encryption {
 			return a.Line("bucket %s: versioning %s, quota %s, encryption %v%s", name, versioningText(&b), QuotaText(b.Quota), b.Encryption, suffix)
 		}
 		return a.Line("bucket %s: versioning %s, quota %s%s", name, versioningText(&b), QuotaText(b.Quota), suffix)

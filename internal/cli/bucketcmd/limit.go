@@ -1,6 +1,7 @@
 package bucketcmd
 
 import (
+	"context"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -8,7 +9,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cli/change"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/s3/throttle"
 )
 
@@ -46,7 +49,6 @@ func limitArgs(c *cobra.Command, args []string) error {
 
 func limitSet(a *command.App) *cobra.Command {
 	var r command.Remote
-	var given throttle.Limit
 	c := &cobra.Command{
 		Use:   "set user|role|bucket NAME",
 		Short: "Set or change a limit",
@@ -62,35 +64,22 @@ within a second. A role's limit applies to each user and each OpenID person in t
 		Args: limitArgs,
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		changed := c.Flags().Changed
-		if !changed("requests") && !changed("bandwidth") {
-			return command.Usagef("nothing to change: give --requests or --bandwidth")
-		}
-		if err := given.Validate(); err != nil {
-			return command.Usage(err)
-		}
-		return r.Session(c.Context(), a, func(s *client.Session) (err error) {
-			store, e := throttle.Store{Session: s}, throttle.Entry{Subject: limitSubject(args)}
-			if e.Limit, err = store.Get(c.Context(), e.Subject); err != nil {
-				return err
-			}
-			if changed("requests") {
-				e.Requests = given.Requests
-			}
-			if changed("bandwidth") {
-				e.Bytes = given.Bytes
-			}
-			if err := store.Set(c.Context(), e.Subject, e.Limit); err != nil {
+		e := throttle.Entry{Subject: limitSubject(args)}
+		subjects := map[throttle.Kind]declare.Collection{throttle.User: declare.Users, throttle.Role: declare.Roles, throttle.Bucket: declare.Buckets}
+		show := func(ctx context.Context, cl *client.Client) (err error) {
+			if e.Limit, err = (throttle.Store{Session: cl.Session(client.SessionOptions{})}).Get(ctx, e.Subject); err != nil {
 				return err
 			}
 			requests, bytes := limitTexts(e.Limit)
 			return a.Print(e, func() error {
 				return a.Line("%v: requests %s, bandwidth %s, at each gateway", e.Subject, requests, bytes)
 			})
-		})
+		}
+		return change.Request{In: subjects[e.Kind], Action: declare.Change, Name: e.Name, Then: show}.Run(c, a, &r)
 	}
-	c.Flags().Int64Var(&given.Requests, "requests", 0, "most requests per second; 0 means no limit")
-	c.Flags().Var((*display.Size)(&given.Bytes), "bandwidth", "maximum content bytes per second, for uploads and downloads together, such as 50MiB; 0 means no limit")
+	c.Flags().Int64("requests", 0, "most requests per second; 0 means no limit")
+	c.Flags().Var(new(display.Size), "bandwidth", "maximum content bytes per second, for uploads and downloads together, such as 50MiB; 0 means no limit")
+	change.Bind(c, "requests=limit.requests_per_second", "bandwidth=limit.bytes_per_second")
 	r.Add(a, c)
 	return c
 }

@@ -9,9 +9,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/change"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/identity/account"
-	"github.com/foci-store/foci/internal/identity/openid"
+	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
@@ -43,7 +44,7 @@ var policyArg = checkedArgs(cobra.ExactArgs(1), account.CheckPolicyName)
 // policyStore returns the command foci policy add or foci policy set.
 func policyStore(a *command.App, replace bool) *cobra.Command {
 	var r command.Remote
-	store := account.Policies.Add
+	action := declare.Create
 	c := &cobra.Command{
 		Use:   "add NAME FILE",
 		Short: "Store a policy",
@@ -57,7 +58,7 @@ s3:DeleteObject and s3:DeleteObjectVersion, or both s3:GetObject and s3:GetObjec
 		Args: checkedArgs(cobra.ExactArgs(2), account.CheckPolicyName, func(path string) error { return command.CheckLocalPath("FILE", path) }),
 	}
 	if replace {
-		store = account.Policies.Set
+		action = declare.Change
 		c = &cobra.Command{
 			Use:   "set NAME FILE",
 			Short: "Replace the text of a policy",
@@ -74,43 +75,10 @@ seconds, also to existing keys, temporary credentials and logins.
 		if err != nil {
 			return command.Usage(err)
 		}
-		if _, err := account.CheckPolicy(args[0], text); err != nil {
-			return command.Usage(err)
-		}
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			warnings, err := store(account.Policies{Session: s}, c.Context(), args[0], text)
-			if err != nil {
-				return err
-			}
-			for _, w := range warnings {
-				a.Message("policy %s: %v", args[0], w)
-			}
-			warnAboutClaims(c.Context(), a, s, text)
-			return nil
-		})
+		return change.Request{In: declare.Policies, Action: action, Name: args[0], Settings: declare.Settings{"document": string(text)}}.Run(c, a, &r)
 	}
 	r.Add(a, c)
 	return c
-}
-
-// warnAboutClaims warns if a stored policy uses a claim that no provider names.
-func warnAboutClaims(ctx context.Context, a *command.App, s *client.Session, text []byte) {
-	policy := iam.LoadIdentityPolicy(text, nil)
-	if len(policy.Claims()) == 0 {
-		return
-	}
-	providers, err := openid.Store{Session: s}.All(ctx)
-	if err != nil {
-		a.Message("the policy was stored, but its claims were not checked: %v", err)
-		return
-	}
-	var named []string
-	for _, p := range providers {
-		named = append(named, p.PolicyClaims...)
-	}
-	for _, claim := range policy.ClaimsExcept(named) {
-		a.Message("no provider names the claim %q, so an Allow that uses the claim never matches, and a Deny that uses it always matches; name it with foci provider set NAME --policy-claim CLAIM", claim)
-	}
 }
 
 // policyLine is the output of foci policy ls --json and show --json for one policy.

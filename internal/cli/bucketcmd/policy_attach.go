@@ -2,39 +2,28 @@ package bucketcmd
 
 import (
 	"cmp"
-	"context"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/change"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/operate/declare"
 )
 
-// policyFlag is the flag --policy, which names identity policies.
-type policyFlag []string
-
-func (f *policyFlag) add(c *cobra.Command, what string) {
-	c.Flags().StringSliceVar((*[]string)(f), "policy", nil, what+", separated by commas")
+// addPolicyFlag adds the flag --policy, which names the identity policies of a holder.
+func addPolicyFlag(c *cobra.Command, holder string) {
+	c.Flags().StringSlice("policy", nil, "identity policies of the "+holder+", separated by commas")
+	change.Bind(c, "policy=policies")
 }
 
-// check validates the names. Unless mayClear is set, it refuses an empty flag, which an unset shell variable produces.
-func (f *policyFlag) check(c *cobra.Command, mayClear bool) error {
-	return checkNames(c, "policy", *f, mayClear, account.CheckPolicyName)
-}
-
-func checkNames(c *cobra.Command, flag string, names []string, mayClear bool, check func(string) error) error {
-	if c.Flags().Changed(flag) && len(names) == 0 && !mayClear {
-		return command.Usagef("--%s is empty: give it a value, or leave it out", flag)
+// listChange returns the setting that adds a name to a list, or removes the name.
+func listChange(name string, adds bool) declare.ListChange {
+	if adds {
+		return declare.ListChange{Add: []string{name}}
 	}
-	for _, name := range names {
-		if err := check(name); err != nil {
-			return command.Usage(err)
-		}
-	}
-	return nil
+	return declare.ListChange{Remove: []string{name}}
 }
 
 // describeRights returns the table cell for the rights and policies of a user or a role.
@@ -46,21 +35,6 @@ func describeRights(rights string, policies []string) string {
 		return "policy " + listOrDash(policies)
 	}
 	return rights + " and policy " + listOrDash(policies)
-}
-
-// warnAboutRights prints the warnings about a user or role that has been changed. kind is "user" or "role".
-func warnAboutRights(ctx context.Context, a *command.App, s *client.Session, kind, name, rights string, policies []string) {
-	var user string
-	if kind == "user" {
-		user = name
-	}
-	warnings, err := account.Policies{Session: s}.Warnings(ctx, user, rights, policies)
-	if err != nil {
-		a.Message("%s %s was changed, but its rights were not compared with its policies: %v", kind, name, err)
-	}
-	for _, w := range warnings {
-		a.Message("%s %s: %s", kind, name, w)
-	}
 }
 
 // policyAttach returns the command foci policy attach or foci policy detach.
@@ -96,9 +70,10 @@ seconds. Existing rights still apply, and the command warns if they are wider th
 		if len(given) != 1 || user+group+role == "" {
 			return command.Usagef("give either --user or --role, or else --user-group")
 		}
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return setAttached(c.Context(), a, s, user, group, role, args[0], attach)
-		})
+		holders := map[string]declare.Collection{"user": declare.Users, "user-group": declare.UserGroups, "role": declare.Roles}
+		q := change.Request{In: holders[given[0]], Action: declare.Change, Name: user + group + role}
+		q.Settings = declare.Settings{"policies": listChange(args[0], attach)}
+		return q.Run(c, a, &r)
 	}
 	c.Flags().Var(&singleName{&user}, "user", "name of the user")
 	c.Flags().Var(&singleName{&group}, "user-group", "name of the user group")
@@ -119,35 +94,4 @@ func (f *singleName) Set(name string) error {
 	}
 	*f.name = name
 	return nil
-}
-
-// setAttached attaches or detaches a policy. Only one of the user, group and role arguments is set.
-func setAttached(ctx context.Context, a *command.App, s *client.Session, user, group, role, policy string, attach bool) (err error) {
-	var had bool
-	edit := func(names []string) []string {
-		had = slices.Contains(names, policy)
-		if attach {
-			return append(names, policy)
-		}
-		return slices.DeleteFunc(names, func(name string) bool { return name == policy })
-	}
-	switch {
-	case user != "":
-		err = changeUser(ctx, a, s, user, func(access *account.Access) { access.Policies = edit(access.Policies) })
-	case group != "":
-		err = changeUserGroup(ctx, s, group, func(g *account.UserGroup) { g.Policies = edit(g.Policies) })
-	default:
-		var result *account.Role
-		err = account.Roles{Session: s}.Update(ctx, role, func(r *account.Role) error {
-			r.Policies, result = edit(r.Policies), r
-			return nil
-		})
-		if err == nil {
-			warnAboutRights(ctx, a, s, "role", role, result.Rights, result.Policies)
-		}
-	}
-	if err == nil && !attach && !had {
-		return &foci.Error{Kind: foci.NotFound, Where: "policy " + policy, Msg: "the policy is not attached to " + user + group + role, Fix: "list the holders with foci policy ls"}
-	}
-	return err
 }

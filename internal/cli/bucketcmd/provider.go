@@ -6,9 +6,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/change"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/identity/openid"
+	"github.com/foci-store/foci/internal/operate/declare"
 )
 
 func providerCommand(a *command.App) *cobra.Command {
@@ -35,7 +37,6 @@ var providerArg = checkedArgs(cobra.ExactArgs(1), openid.CheckName)
 
 func providerAdd(a *command.App) *cobra.Command {
 	var r command.Remote
-	var flags providerFlags
 	c := &cobra.Command{
 		Use:   "add NAME ISSUER",
 		Short: "Register an OpenID provider",
@@ -54,27 +55,21 @@ and for each --audience. The nodes contact only the hosts of ISSUER, --jwks and 
 		Args: checkedArgs(cobra.ExactArgs(2), openid.CheckName),
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := flags.readFiles(c, a); err != nil {
+		s, err := readProviderFiles(c, a)
+		if err != nil {
 			return err
 		}
-		p := openid.Provider{Name: args[0], Issuer: args[1]}
-		flags.apply(c, &p)
-		if err := p.Validate(); err != nil {
-			return command.Usage(err)
-		}
-		flags.warnAboutAudiences(a, &p)
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return openid.Store{Session: s}.Add(c.Context(), p, flags.secrets)
-		})
+		s["issuer"] = args[1]
+		return change.Request{In: declare.Providers, Action: declare.Create, Name: args[0], Settings: s}.Run(c, a, &r)
 	}
-	flags.add(c)
+	addProviderFlags(c)
 	r.Add(a, c)
 	return c
 }
 
 func providerSet(a *command.App) *cobra.Command {
+	var blocks declare.ListChange
 	var r command.Remote
-	var flags providerFlags
 	c := &cobra.Command{
 		Use:   "set NAME",
 		Short: "Change a provider, or block a person",
@@ -93,24 +88,19 @@ After --unblock, the person must log in again and create new keys.
 		Args: providerArg,
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if !flags.anyGiven(c) {
-			return command.Usagef("no setting was given; foci provider set --help lists the flags")
-		}
-		if err := flags.readFiles(c, a); err != nil {
+		s, err := readProviderFiles(c, a)
+		if err != nil {
 			return err
 		}
-		flags.warnAboutNames(a)
-		flags.warnAboutAudiences(a, &flags.given)
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return openid.Store{Session: s}.Update(c.Context(), args[0], flags.secrets, func(p *openid.Provider) error {
-				flags.apply(c, p)
-				return flags.applyBlocks(p)
-			})
-		})
+		if len(blocks.Add)+len(blocks.Remove) > 0 {
+			s["blocked"] = blocks
+		}
+		return change.Request{In: declare.Providers, Action: declare.Change, Name: args[0], Settings: s}.Run(c, a, &r)
 	}
-	flags.add(c)
-	c.Flags().StringArrayVar(&flags.block, "block", nil, "subject or name of a person who gets no role; can be repeated")
-	c.Flags().StringArrayVar(&flags.unblock, "unblock", nil, "subject or name to unblock; can be repeated")
+	addProviderFlags(c)
+	c.Flags().StringArrayVar(&blocks.Add, "block", nil, "subject or name of a person who gets no role; can be repeated")
+	c.Flags().StringArrayVar(&blocks.Remove, "unblock", nil, "subject or name to unblock; can be repeated")
+	change.Bind(c, "block=blocked", "unblock=blocked")
 	r.Add(a, c)
 	return c
 }

@@ -3,15 +3,18 @@ package bucketcmd
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/cli/change"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/objectlock"
+	"github.com/foci-store/foci/internal/operate/declare"
 )
 
 func quotaCommand(a *command.App) *cobra.Command {
@@ -37,7 +40,6 @@ These commands need an administrator credential.
 
 func quotaSet(a *command.App) *cobra.Command {
 	var r command.Remote
-	var given bucketlayout.PrefixQuota
 	c := &cobra.Command{
 		Use:   "set PREFIX",
 		Short: "Set or change the quota of a prefix",
@@ -59,31 +61,28 @@ bucket then counts towards every quota that it matches.
   foci quota set acme- --buckets 0`,
 		Args: checkedArgs(cobra.ExactArgs(1), layout.CheckPrefix),
 	}
-	acceptsOverlap := c.Flags().Bool("yes", false, "accept a prefix that overlaps the prefix of another quota")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		ifChanged := func(flag string, limit *int64) *int64 {
-			if !c.Flags().Changed(flag) {
-				return nil
-			}
-			return limit
-		}
-		o := bucketlayout.PrefixQuotaOptions{Bytes: ifChanged("bytes", &given.Bytes), Objects: ifChanged("objects", &given.Objects), Buckets: ifChanged("buckets", &given.Buckets)}
-		o.MaxRetentionDays = ifChanged("max-retention", &given.MaxRetentionDays)
-		if o == (bucketlayout.PrefixQuotaOptions{}) {
+		if !slices.ContainsFunc([]string{"bytes", "objects", "buckets", "max-retention"}, c.Flags().Changed) {
 			return command.Usagef("nothing to change: give --bytes, --objects, --buckets or --max-retention")
 		}
-		o.AcceptOverlap, o.Why = *acceptsOverlap, command.Invocation()
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-			if err := bucketlayout.SetPrefixQuota(ctx, cl, args[0], o); err != nil {
+			q := change.Request{In: declare.Quotas, Action: declare.Create, Name: args[0], RiskFlag: "yes"}
+			if slices.ContainsFunc(bucketlayout.PrefixQuotas(cl), func(p bucketlayout.PrefixQuota) bool { return p.Prefix == q.Name }) {
+				q.Action = declare.Change
+			}
+			if err := q.Perform(ctx, c, a, cl); err != nil {
 				return err
 			}
-			return printQuotas(ctx, a, cl, args[0])
+			return printQuotas(ctx, a, cl, q.Name)
 		})
 	}
-	c.Flags().Var((*display.Size)(&given.Bytes), "bytes", "maximum size of the objects, old versions and unfinished uploads, such as 1TiB; 0 means no limit")
-	c.Flags().Int64Var(&given.Objects, "objects", 0, "maximum number of objects and versions; 0 means no limit")
-	c.Flags().Int64Var(&given.Buckets, "buckets", 0, "maximum number of buckets and file systems; 0 means no limit")
-	c.Flags().Var((*objectlock.Maximum)(&given.MaxRetentionDays), "max-retention", "longest retention of object lock, such as 90d or 7y; 0 means no limit (default: 1y for a new quota)")
+	f := c.Flags()
+	f.Bool("yes", false, "accept a prefix that overlaps the prefix of another quota")
+	f.Var(new(display.Size), "bytes", "maximum size of the objects, old versions and unfinished uploads, such as 1TiB; 0 means no limit")
+	f.Int64("objects", 0, "maximum number of objects and versions; 0 means no limit")
+	f.Int64("buckets", 0, "maximum number of buckets and file systems; 0 means no limit")
+	f.Var(new(objectlock.Maximum), "max-retention", "longest retention of object lock, such as 90d or 7y; 0 means no limit (default: 1y for a new quota)")
+	change.Bind(c, "bytes=bytes", "objects=objects", "buckets=buckets", "max-retention=max_retention")
 	r.Add(a, c)
 	return c
 }

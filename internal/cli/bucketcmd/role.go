@@ -8,9 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/change"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/identity/account"
-	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/operate/declare"
 )
 
 func roleCommand(a *command.App) *cobra.Command {
@@ -36,55 +37,18 @@ These commands need an administrator credential.
 
 var roleArg = checkedArgs(cobra.ExactArgs(1), account.CheckRoleName)
 
-// roleFlags holds the flags that foci role add and set share.
-type roleFlags struct{ given account.Role }
-
-func (f *roleFlags) add(c *cobra.Command, maxDuration time.Duration) {
-	c.Flags().StringVar(&f.given.Rights, "rights", "", "rights of the role, as for foci user add")
-	command.DurationVar(c.Flags(), &f.given.MaxDuration, "max-duration", maxDuration, "longest time for which the role can be obtained, from 15m to 90d")
-	command.DurationVar(c.Flags(), &f.given.MaxKeyDuration, "max-key-duration", 0, "longest time for which a person's named key has the role, from 15m to 90d, or 0 to follow --max-duration")
-	c.Flags().StringSliceVar(&f.given.Users, "allow-user", nil, "S3 users who may assume the role, separated by commas")
-	(*policyFlag)(&f.given.Policies).add(c, "identity policies of the role")
-}
-
-func (f *roleFlags) check(c *cobra.Command) error {
-	if d := f.given.MaxDuration; c.Flags().Changed("max-duration") && (d < account.MinDuration || d > account.MaxRoleDuration) {
-		return command.Usagef("--max-duration %v is out of range: want 15m to 90d", d)
-	}
-	if d := f.given.MaxKeyDuration; d != 0 && (d < account.MinDuration || d > account.MaxRoleDuration) {
-		return command.Usagef("--max-key-duration %v is out of range: want 15m to 90d, or 0", d)
-	}
-	if err := (*policyFlag)(&f.given.Policies).check(c, c.Name() == "set"); err != nil {
-		return err
-	}
-	_, err := rights.Parse(f.given.Rights)
-	return command.Usage(err)
-}
-
-// apply copies the values of the specified flags to a role.
-func (f *roleFlags) apply(c *cobra.Command, role *account.Role) {
-	changed := c.Flags().Changed
-	if changed("policy") {
-		role.Policies = f.given.Policies
-	}
-	if changed("rights") {
-		role.Rights = f.given.Rights
-	}
-	if changed("max-duration") {
-		role.MaxDuration = f.given.MaxDuration
-	}
-	if changed("max-key-duration") {
-		role.MaxKeyDuration = f.given.MaxKeyDuration
-	}
-	if changed("allow-user") {
-		role.Users = f.given.Users
-	}
+// addRoleFlags adds the flags that foci role add and set share.
+func addRoleFlags(c *cobra.Command, maxDuration time.Duration) {
+	f := c.Flags()
+	f.String("rights", "", "rights of the role, as for foci user add")
+	command.DurationVar(f, new(time.Duration), "max-duration", maxDuration, "longest time for which the role can be obtained, from 15m to 90d")
+	command.DurationVar(f, new(time.Duration), "max-key-duration", 0, "longest time for which a person's named key has the role, from 15m to 90d, or 0 to follow --max-duration")
+	f.StringSlice("allow-user", nil, "S3 users who may assume the role, separated by commas")
+	change.Bind(c, "rights=rights", "max-duration=max_duration", "max-key-duration=max_key_duration", "allow-user=users")
+	addPolicyFlag(c, "role")
 }
 
 func roleAdd(a *command.App) *cobra.Command {
-	var r command.Remote
-	var flags roleFlags
-	takeOver := false
 	c := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a role",
@@ -101,43 +65,18 @@ mention that name. With --take-over, they apply to the new role.
   foci role add warehouse --rights lake=rw --allow-user catalog`,
 		Args: roleArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if !c.Flags().Changed("rights") && !c.Flags().Changed("policy") {
 			return command.Usagef(`a role needs --rights or --policy; with --rights "", it can do only what bucket policies allow`)
 		}
-		if err := flags.check(c); err != nil {
-			return err
-		}
-		flags.given.Name = args[0]
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			roles := account.Roles{Session: s}
-			mapped, err := roles.Providers(c.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			add := roles.Add
-			if takeOver {
-				add = roles.TakeOver
-			}
-			if err := add(c.Context(), flags.given); err != nil {
-				return suggestTakeOver(err)
-			}
-			warnAboutRights(c.Context(), a, s, "role", args[0], flags.given.Rights, flags.given.Policies)
-			for _, name := range mapped {
-				a.Message("provider %s still has rules for an earlier role %s, which apply to the new role; check them with foci provider show %[1]s", name, args[0])
-			}
-			return nil
-		})
+		return nil
 	}
-	flags.add(c, account.DefaultRoleDuration)
-	c.Flags().BoolVar(&takeOver, "take-over", false, "accept the name of a removed role, with the grants and rules that still mention that name")
-	r.Add(a, c)
-	return c
+	addRoleFlags(c, account.DefaultRoleDuration)
+	c.Flags().Bool("take-over", false, "accept the name of a removed role, with the grants and rules that still mention that name")
+	return changeCommand(a, c, change.Request{In: declare.Roles, Action: declare.Create, RiskFlag: "take-over"})
 }
 
 func roleSet(a *command.App) *cobra.Command {
-	var r command.Remote
-	var flags roleFlags
 	c := &cobra.Command{
 		Use:   "set NAME",
 		Short: "Change a role",
@@ -151,30 +90,8 @@ Existing temporary credentials lose removed rights within two seconds, and do no
   foci role set warehouse --allow-user ""`,
 		Args: roleArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		changed := c.Flags().Changed
-		if !changed("rights") && !changed("policy") && !changed("max-duration") && !changed("max-key-duration") && !changed("allow-user") {
-			return command.Usagef("no setting was given; foci role set --help lists the flags")
-		}
-		if err := flags.check(c); err != nil {
-			return err
-		}
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			var result *account.Role
-			err := account.Roles{Session: s}.Update(c.Context(), args[0], func(role *account.Role) error {
-				result = role
-				flags.apply(c, role)
-				return nil
-			})
-			if err == nil && (changed("rights") || changed("policy")) {
-				warnAboutRights(c.Context(), a, s, "role", args[0], result.Rights, result.Policies)
-			}
-			return err
-		})
-	}
-	flags.add(c, 0)
-	r.Add(a, c)
-	return c
+	addRoleFlags(c, 0)
+	return changeCommand(a, c, change.Request{In: declare.Roles, Action: declare.Change})
 }
 
 // roleLine is the output of foci role ls --json for one role.

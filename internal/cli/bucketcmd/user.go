@@ -1,19 +1,19 @@
 package bucketcmd
 
 import (
-	"cmp"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/change"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/identity/account"
-	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/operate/declare"
 )
 
 func userCommand(a *command.App) *cobra.Command {
@@ -76,10 +76,6 @@ func printPair(a *command.App, p account.Pair) error {
 func userAdd(a *command.App) *cobra.Command {
 	var r command.Remote
 	var secret secretFlag
-	var text string
-	var policies policyFlag
-	var groups userGroupFlag
-	takeOver := false
 	c := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a user and print its key pair",
@@ -104,50 +100,44 @@ to that name. With --take-over, the new user gets the name and that access.
 		Args: userArg,
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := cmp.Or(policies.check(c, false), groups.check(c, false)); err != nil {
-			return err
-		}
-		may, err := rights.Parse(text)
+		key, err := secret.read(a)
 		if err != nil {
-			return command.Usage(err)
-		}
-		pair := account.Pair{AccessKey: args[0]}
-		if pair.SecretKey, err = secret.read(a); err != nil {
 			return err
 		}
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			users := account.Users{Session: s}
-			create := users.Create
-			if takeOver {
-				create = users.TakeOver
-			}
-			access := account.Access{Rights: may, Policies: policies, Groups: groups}
-			if err := create(c.Context(), pair.AccessKey, access, pair.SecretKey); err != nil {
-				return suggestTakeOver(err)
-			}
-			warnAboutUser(c.Context(), a, s, pair.AccessKey, &access)
-			if len(policies)+len(groups) == 0 && !c.Flags().Changed("rights") {
-				a.Message("user %[1]s has no rights yet; grant access with foci user set %[1]s --rights BUCKET=rw, or with foci policy attach POLICY --user %[1]s", args[0])
-			}
-			return printPair(a, pair)
-		})
+		q := change.Request{In: declare.Users, Action: declare.Create, Name: args[0], Settings: declare.Settings{"secret": declare.Secret(key)}, RiskFlag: "take-over"}
+		if err := q.Run(c, a, &r); err != nil {
+			return err
+		}
+		if !slices.ContainsFunc([]string{"rights", "policy", "user-group"}, c.Flags().Changed) {
+			a.Message("user %[1]s has no rights yet; grant access with foci user set %[1]s --rights BUCKET=rw, or with foci policy attach POLICY --user %[1]s", args[0])
+		}
+		return printPair(a, account.Pair{AccessKey: args[0], SecretKey: key})
 	}
-	c.Flags().StringVar(&text, "rights", "", "rights of the user (default: none)")
-	c.Flags().BoolVar(&takeOver, "take-over", false, "accept the name of a removed user, with the access that is still granted to that name")
-	policies.add(c, "identity policies of the user")
-	groups.add(c)
+	addUserFlags(c, "rights of the user (default: none)")
+	c.Flags().Bool("take-over", false, "accept the name of a removed user, with the access that is still granted to that name")
 	secret.add(c)
 	r.Add(a, c)
 	return c
 }
 
-// suggestTakeOver adds --take-over to the remedy if a new user or role is refused because its name belonged to a
-// removed one.
-func suggestTakeOver(err error) error {
-	if e, ok := errors.AsType[*foci.Error](err); ok && errors.Is(err, account.ErrRemovedName) {
-		e.Fix += " with --take-over"
+// addUserFlags adds the flags that foci user add and set share.
+func addUserFlags(c *cobra.Command, rightsHelp string) {
+	c.Flags().String("rights", "", rightsHelp)
+	c.Flags().StringSlice("user-group", nil, "user groups of the user, separated by commas")
+	change.Bind(c, "rights=rights", "user-group=user_groups")
+	addPolicyFlag(c, "user")
+}
+
+// changeCommand completes a command that needs only its flags and the given settings to change the resource that its
+// argument names.
+func changeCommand(a *command.App, c *cobra.Command, q change.Request) *cobra.Command {
+	var r command.Remote
+	c.RunE = func(c *cobra.Command, args []string) error {
+		q.Name = args[0]
+		return q.Run(c, a, &r)
 	}
-	return err
+	r.Add(a, c)
+	return c
 }
 
 // userLine is the output of foci user ls --json for one user.

@@ -1,15 +1,16 @@
 package bucketcmd
 
 import (
-	"context"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/change"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/operate/declare"
 )
 
 func userGroupCommand(a *command.App) *cobra.Command {
@@ -36,21 +37,7 @@ These commands need an administrator credential. For the groups of backends, see
 
 var userGroupArg = checkedArgs(cobra.ExactArgs(1), account.CheckUserGroupName)
 
-// userGroupFlag is the flag --user-group, which names the user groups of a user.
-type userGroupFlag []string
-
-func (f *userGroupFlag) add(c *cobra.Command) {
-	c.Flags().StringSliceVar((*[]string)(f), "user-group", nil, "user groups of the user, separated by commas")
-}
-
-// check is like [policyFlag.check].
-func (f *userGroupFlag) check(c *cobra.Command, mayClear bool) error {
-	return checkNames(c, "user-group", *f, mayClear, account.CheckUserGroupName)
-}
-
 func userGroupAdd(a *command.App) *cobra.Command {
-	var r command.Remote
-	var policies policyFlag
 	c := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a user group",
@@ -60,22 +47,11 @@ func userGroupAdd(a *command.App) *cobra.Command {
   foci user-group add auditors --policy read-only`,
 		Args: userGroupArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := policies.check(c, false); err != nil {
-			return err
-		}
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return account.UserGroups{Session: s}.Add(c.Context(), account.UserGroup{Name: args[0], Policies: policies})
-		})
-	}
-	policies.add(c, "identity policies of the user group")
-	r.Add(a, c)
-	return c
+	addPolicyFlag(c, "user group")
+	return changeCommand(a, c, change.Request{In: declare.UserGroups, Action: declare.Create})
 }
 
 func userGroupSet(a *command.App) *cobra.Command {
-	var r command.Remote
-	var policies policyFlag
 	c := &cobra.Command{
 		Use:   "set NAME",
 		Short: "Replace the policies of a user group",
@@ -85,27 +61,8 @@ func userGroupSet(a *command.App) *cobra.Command {
   foci user-group set sales --policy sales-data,private-folder`,
 		Args: userGroupArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if !c.Flags().Changed("policy") {
-			return command.Usagef(`--policy is missing: name the policies, or give --policy "" for none`)
-		}
-		if err := policies.check(c, true); err != nil {
-			return err
-		}
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return changeUserGroup(c.Context(), s, args[0], func(g *account.UserGroup) { g.Policies = policies })
-		})
-	}
-	policies.add(c, "identity policies of the user group")
-	r.Add(a, c)
-	return c
-}
-
-func changeUserGroup(ctx context.Context, s *client.Session, name string, change func(*account.UserGroup)) error {
-	return account.UserGroups{Session: s}.Change(ctx, name, func(g *account.UserGroup) error {
-		change(g)
-		return nil
-	})
+	addPolicyFlag(c, "user group")
+	return changeCommand(a, c, change.Request{In: declare.UserGroups, Action: declare.Change})
 }
 
 // userGroupMembership returns the command foci user-group join or foci user-group leave.
@@ -132,7 +89,7 @@ func userGroupMembership(a *command.App, joins bool) *cobra.Command {
 	c.Args = checkedArgs(cobra.MinimumNArgs(2), account.CheckUserGroupName)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return setMembership(c.Context(), a, s, args[0], args[1:], joins)
+			return setMembership(c, a, s, args[0], args[1:], joins)
 		})
 	}
 	r.Add(a, c)
@@ -140,9 +97,9 @@ func userGroupMembership(a *command.App, joins bool) *cobra.Command {
 }
 
 // setMembership checks all users first, so that a misspelled name changes nothing.
-func setMembership(ctx context.Context, a *command.App, s *client.Session, group string, users []string, joins bool) error {
+func setMembership(c *cobra.Command, a *command.App, s *client.Session, group string, users []string, joins bool) error {
 	for _, name := range users {
-		user, err := account.Users{Session: s}.Find(ctx, name)
+		user, err := account.Users{Session: s}.Find(c.Context(), name)
 		if err != nil {
 			return err
 		}
@@ -153,9 +110,9 @@ func setMembership(ctx context.Context, a *command.App, s *client.Session, group
 			}
 		}
 	}
-	for _, name := range users {
-		err := changeUser(ctx, a, s, name, func(access *account.Access) { access.SetMember(group, joins) })
-		if err != nil {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(users))) {
+		q := change.Request{In: declare.Users, Action: declare.Change, Name: name, Settings: declare.Settings{"user_groups": listChange(group, joins)}}
+		if err := q.Perform(c.Context(), c, a, s.Client()); err != nil {
 			return err
 		}
 	}
@@ -164,7 +121,6 @@ func setMembership(ctx context.Context, a *command.App, s *client.Session, group
 
 // userGroupSwitch returns the command foci user-group disable or foci user-group enable.
 func userGroupSwitch(a *command.App, disable bool) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "enable NAME",
 		Short: "Enable a disabled user group",
@@ -185,13 +141,7 @@ statements still apply, so disabling a user group never widens access.
 		}
 	}
 	c.Args = userGroupArg
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return changeUserGroup(c.Context(), s, args[0], func(g *account.UserGroup) { g.Disabled = disable })
-		})
-	}
-	r.Add(a, c)
-	return c
+	return changeCommand(a, c, change.Request{In: declare.UserGroups, Action: declare.Change, Settings: declare.Settings{"disabled": disable}})
 }
 
 // userGroupLine is the output of foci user-group ls --json for one user group.

@@ -38,7 +38,7 @@ func (b *bucketChange) planCompression(context.Context) error {
 		b.risk("the compressed lengths of new objects reveal something about their encrypted content")
 	}
 	to := b.next.Compress
-	if to == b.old.Compress {
+	if to == b.old.Compress && !b.pins("compress") {
 		return nil
 	}
 	b.add(protectionPhase(to != compressAll), func(ctx context.Context) error {

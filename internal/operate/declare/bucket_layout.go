@@ -246,11 +246,11 @@ func (b *bucketChange) planVersioning(ctx context.Context) error {
 	case to != off && to != enabled && to != suspended:
 		return b.refuse("versioning", "want off, enabled or suspended")
 	case to == off && from != off:
-		return b.refuse("versioning", "versioning cannot be turned off again: write suspended")
+		return b.refuse("versioning", "versioning cannot be turned off again, only suspended")
 	case b.old.ObjectLock && !b.next.ObjectLock:
-		return b.refuse("object_lock", "object lock cannot be turned off")
+		return b.refuse("object_lock", "object lock cannot be turned off; the default retention none stops locking new versions")
 	case b.next.ObjectLock && to != enabled:
-		return b.refuse("versioning", "object lock needs versioning: write enabled")
+		return b.refuse("versioning", "object lock needs versioning, so versioning must be enabled")
 	case from == off && to != off:
 		b.risk("versioning cannot be turned off again")
 	case from == enabled && to == suspended:
@@ -314,7 +314,7 @@ func (b *bucketChange) planEncryption(ctx context.Context) error {
 			return c.StoreXML(ctx, b.name, catalog.Encryption, &s3xml.Encryption{Rule: rule})
 		})
 	}
-	if b.old.Encryption == b.next.Encryption {
+	if b.old.Encryption == b.next.Encryption && !b.pins("encryption") {
 		return nil
 	}
 	e := client.Encryption{Key: b.next.Encryption}

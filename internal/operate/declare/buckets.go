@@ -92,6 +92,9 @@ func (c *cluster) catalog() *catalog.Catalog {
 }
 
 func (k buckets) read(ctx context.Context, c *cluster, s selection) (map[string]bucket, error) {
+	if c.direct != nil {
+		return k.readDirect(ctx, c, s.names[0])
+	}
 	var listed []client.Bucket
 	for b, err := range c.session.MatchingBuckets(ctx, s.bucketPatterns(), s.after) {
 		switch {
@@ -147,6 +150,20 @@ func (k buckets) read(ctx context.Context, c *cluster, s selection) (map[string]
 		all[listed[i].Name] = found[i]
 	}
 	return all, nil
+}
+
+// readDirect reads one bucket for a direct request. The bucket may hold a file system.
+func (k buckets) readDirect(ctx context.Context, c *cluster, name string) (map[string]bucket, error) {
+	stored, err := c.session.StatBucket(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	b := k.fromLayout(c, &stored)
+	if c.needs("publishers") {
+		b.Publishers, err = c.catalog().Publishers(ctx, name)
+	}
+	err = cmp.Or(err, c.readLimit(ctx, name, &b))
+	return map[string]bucket{name: b}, err
 }
 
 // fromLayout returns the settings that the layout holds. A running change of groups counts as finished.
@@ -250,14 +267,18 @@ type bucketChange struct {
 
 func (b *bucketChange) add(when phase, run action) { b.p.add(when, b.entry, run) }
 
+// pins reports whether a direct request names a setting. The request then stores the setting even if the value stays,
+// because the present value may be only the cluster's default.
+func (b *bucketChange) pins(setting string) bool { return b.p.options.Direct && b.has(setting) }
+
 func (buckets) plan(ctx context.Context, p *Plan, e *entry, old, next bucket) error {
-	if err := provision.CheckBucketName(e.name); err != nil {
+	if err := provision.CheckBucketName(e.name); err != nil && !p.options.Direct {
 		return e.fail("", err)
 	}
 	if p.fileSystems[e.name] {
 		return e.refuse("", "the bucket holds a file system, which cannot be declared: use foci fs")
 	}
-	if old.creating { // An interrupted run has begun the creation.
+	if old.creating && !p.options.Direct { // An interrupted run has begun the creation.
 		ctx, cancel := context.WithTimeout(ctx, p.options.Timeout)
 		defer cancel()
 		if err := p.cl.AwaitBucket(ctx, e.name); err != nil {

@@ -78,7 +78,7 @@ func lookUp(s section, in *state, name string) reflect.Value {
 }
 
 func (k Collection) errMissing(name string) error {
-	return foci.Errorf(foci.NotFound, "there is no %s %q", k.Noun, foci.Clip(name))
+	return &foci.Error{Kind: foci.NotFound, Where: k.Noun + " " + foci.Clip(name), Msg: "there is no such " + k.Noun}
 }
 
 func (k Collection) read(ctx context.Context, cl *client.Client, which selection) (*state, error) {

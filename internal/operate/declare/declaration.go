@@ -23,6 +23,7 @@ type file struct {
 	lines []string
 	// isRequest reports whether the settings come from a [Request], and so have no file name or line numbers.
 	isRequest bool
+	isDirect  bool // isDirect repeats [Options.Direct].
 }
 
 // Add parses a file without contacting a cluster, and adds the file's resources. Errors refer to the file by the given name, and

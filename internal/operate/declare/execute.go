@@ -15,6 +15,7 @@ import (
 // that would overwrite a change. If the request has written nothing yet, it starts again:
 //
 //   - A conditional request checks its condition again.
+//   - A direct request always continues, so that a concurrent change cannot make a revocation fail.
 //   - Any other request continues only if the settings that it names have not changed.
 
 // maxRestarts limits how often a request starts again.
@@ -48,7 +49,7 @@ func (r *Request) Execute(ctx context.Context, cl *client.Client, why string, o 
 	for restarts := 0; ; restarts++ {
 		watch := new(peer.Watch)
 		watched := peer.With(cl, peer.Options{Watch: watch})
-		present, err := r.watch(ctx, watched)
+		present, err := r.watch(ctx, watched, o.Direct)
 		if err == nil {
 			err = s.CheckVersion(present.Version)
 		}
@@ -62,18 +63,18 @@ func (r *Request) Execute(ctx context.Context, cl *client.Client, why string, o 
 		p.found = present
 		if first == nil {
 			first = p
-		} else if r.overtakes(first, p) {
+		} else if !o.Direct && r.overtakes(first, p) {
 			return peer.ErrChanged
 		}
 		err = s.Run(ctx, p)
-		if err == nil || !watch.MayRestart() || restarts == maxRestarts {
+		if err == nil || !watch.MayRestart() || restarts == maxRestarts && !o.Direct {
 			return err
 		}
 	}
 }
 
 // watch reads the request's resource, and seals the client's watch, so that later reads are not recorded.
-func (r *Request) watch(ctx context.Context, cl *client.Client) (*Resource, error) {
+func (r *Request) watch(ctx context.Context, cl *client.Client, direct bool) (*Resource, error) {
 	w := peer.OptionsOf(cl).Watch
 	defer w.Seal()
 	switch l := peer.Of(cl).Layout().Layout; r.in.Noun {
@@ -81,6 +82,10 @@ func (r *Request) watch(ctx context.Context, cl *client.Client) (*Resource, erro
 		w.SawBucket(l, r.name)
 	case aQuota:
 		w.SawBucket(l, r.name+"*")
+	}
+	if direct {
+		_, err := r.readDirect(ctx, cl)
+		return new(Resource), err
 	}
 	present, err := r.in.Get(ctx, cl, r.name)
 	// One record defines all jobs, so a change to any job would be a conflict. Stop watching that record unless the
@@ -101,7 +106,10 @@ func (r *Request) overtakes(first, later *Plan) bool {
 	if slices.Contains(planned, Difference{"disabled", "true", "false"}) { // The request enables a user, and someone may have disabled that user again meanwhile.
 		return true
 	}
-	return slices.ContainsFunc(later.byID[r.target()].Differences, func(d Difference) bool { return !slices.Contains(planned, d) })
+	return slices.ContainsFunc(later.byID[r.target()].Differences, func(d Difference) bool {
+		_, isRelative := r.lists[d.Setting]
+		return !isRelative && !slices.Contains(planned, d)
+	})
 }
 
 // Revokes reports whether the plan removes a resource, or may take access away.

@@ -178,7 +178,7 @@ func meetOfLists(old, next []string, limit int, textsOf func(name string) iam.At
 
 // prepareBarrier stores the barrier if it is among the given policies.
 func (p *Plan) prepareBarrier(ctx context.Context, names []string) error {
-	if !slices.Contains(names, barrier) {
+	if !slices.Contains(names, barrier) || p.options.Direct {
 		return nil
 	}
 	_, err := account.Policies{Session: p.session}.Add(ctx, barrier, []byte(denyEverything))
@@ -192,7 +192,7 @@ func (p *Plan) prepareBarrier(ctx context.Context, names []string) error {
 func (p *Plan) planBarrierRemoval() {
 	e := &entry{id: id{aPolicy, barrier}, Edit: Edit{Action: Remove}}
 	_, left := p.old.Policies[barrier]
-	if p.byID[e.id] != nil || !left && len(p.steps) == 0 {
+	if p.options.Direct || p.byID[e.id] != nil || !left && len(p.steps) == 0 {
 		return
 	}
 	held := false

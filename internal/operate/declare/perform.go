@@ -17,6 +17,9 @@ import (
 // string. The string "none" removes a secret or a nested setting.
 type Settings = map[string]any
 
+// Secret is a value of [Settings] that is always the secret itself, even if it is "none". An empty Secret removes the secret.
+type Secret string
+
 // Call says how [Collection.Perform] executes a request.
 type Call struct {
 	// Options must have a Timeout if the request creates or removes a bucket. Notify may be nil.

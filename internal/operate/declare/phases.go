@@ -67,7 +67,10 @@ func (p *Plan) runSteps(ctx context.Context) error {
 		batched = nil
 		switch err := peer.Of(p.cl).Commit(ctx, &p.batch, p.why, peer.OptionsOf(p.cl).Watch); {
 		case err == nil:
+			p.hasWritten = true
 			return nil
+		case p.options.Direct:
+			return err
 		case len(subjects) == 1:
 			return fmt.Errorf("%v: %w", subjects[0], err)
 		default:
@@ -77,6 +80,9 @@ func (p *Plan) runSteps(ctx context.Context) error {
 	for i, s := range p.steps {
 		before := p.batch.Len()
 		if err := s.run(ctx); err != nil {
+			if p.options.Direct { // The caller knows the name of the only resource.
+				return err
+			}
 			// The buckets that the plan has created must not stay without their settings. The next plan repeats a failed batch.
 			_ = commit()
 			return fmt.Errorf("%v: %w", s.subject, err)
@@ -115,7 +121,7 @@ func changeAccess[T any](
 	revoking, granting := p.session, peer.With(p.session, peer.Options{Ordinary: true})
 	switch {
 	case equal(old, next):
-	case equal(meet, next):
+	case equal(meet, next), p.options.Direct:
 		p.add(narrowing, e, write(revoking, old, next))
 	case equal(meet, old):
 		p.add(widening, e, write(granting, old, next))
@@ -143,7 +149,7 @@ func (p *Plan) schedule() {
 	p.steps = append(p.steps, removals...)
 	p.planBarrierRemoval()
 	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.phase, b.phase) })
-	for i := len(p.steps) - 1; i > 0; i-- {
+	for i := len(p.steps) - 1; i > 0 && !p.options.Direct; i-- {
 		if before, after := p.steps[i-1].phase, p.steps[i].phase; before >= narrowing && before < after && after <= widening {
 			p.steps = slices.Insert(p.steps, i, step{phase: before, subject: id{"waiting for", "the gateways"}, run: awaitGateways})
 		}

@@ -24,6 +24,10 @@ type Options struct {
 	Prune bool
 	// AcceptRisks permits the edits that have [Edit.Risks].
 	AcceptRisks bool
+	// Direct makes a request that creates or changes a resource read and write as little as possible; see direct.go.
+	// Such a request cannot be conditional. It supports no jobs, and of a bucket only the settings in the layout, the
+	// limit and the publishers.
+	Direct bool
 	// Getenv returns the environment variables that hold secrets.
 	Getenv func(name string) string
 	// Timeout limits the creation of one bucket.
@@ -77,6 +81,7 @@ type Plan struct {
 	probes      []action    // probes run before the first step, and change nothing.
 	found       *Resource   // found is the resource that a watched request has read.
 	steps       []step
+	hasWritten  bool       // hasWritten reports that a step has taken effect.
 	batch       peer.Batch // batch holds the settings that have not been committed yet.
 	mixed       []mixedChange
 	digests     digests
@@ -184,6 +189,9 @@ func (p *Plan) protectProvisioned(ctx context.Context) error {
 
 // checkReferences fails if a resource would need a missing resource, unless that reference is already broken.
 func (p *Plan) checkReferences(context.Context) error {
+	if p.options.Direct {
+		return nil
+	}
 	before := graphOf(&p.old)
 	for _, from := range p.graph.sortedIDs() {
 		for _, r := range p.graph[from] {
@@ -270,8 +278,9 @@ func (p *Plan) Apply(ctx context.Context) error {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 	}
-	if err := p.runSteps(ctx); err != nil {
-		return fmt.Errorf("%w; earlier changes stay in effect, so remove the cause and %s again", err, p.wording("apply the declaration", "try"))
+	err := p.runSteps(ctx)
+	if err == nil || p.options.Direct && !p.hasWritten {
+		return err
 	}
-	return nil
+	return fmt.Errorf("%w; earlier changes stay in effect, so remove the cause and %s again", err, p.wording("apply the declaration", "try"))
 }

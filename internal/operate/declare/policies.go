@@ -65,14 +65,16 @@ func (policies) read(ctx context.Context, c *cluster, s selection) (map[string]p
 
 func (policies) blank() policy { return policy{} }
 
-func (policies) normalize(_ *entry, old policy, next *policy) {
-	next.Document = declaredPolicy(old.Document, next.Document)
+func (policies) normalize(e *entry, old policy, next *policy) {
+	if !e.file.isDirect { // A direct request stores the text as it is written.
+		next.Document = declaredPolicy(old.Document, next.Document)
+	}
 }
 
 func (policies) references(string, policy) []reference { return nil }
 
-func (policies) plan(_ context.Context, p *Plan, e *entry, old, next policy) error {
-	if !e.changed() {
+func (policies) plan(ctx context.Context, p *Plan, e *entry, old, next policy) error {
+	if !e.changed() && !p.options.Direct {
 		return nil
 	}
 	if next.Document == "" {
@@ -86,7 +88,7 @@ func (policies) plan(_ context.Context, p *Plan, e *entry, old, next policy) err
 		return e.fail("", err)
 	}
 	p.review(e, "document", warnings)
-	p.warnAboutClaims(e, next.Document)
+	p.warnAboutClaims(ctx, e, next.Document)
 	store := account.Policies{Session: p.session}
 	if e.isNew() {
 		first := next.Document
@@ -159,17 +161,29 @@ func (p *Plan) checkKeyPolicies(ctx context.Context) error {
 // review records the warnings about the valid policy in a setting.
 func (p *Plan) review(e *entry, setting string, warnings []iam.Problem) {
 	for _, w := range warnings {
-		e.warn("%v", p.failInDocument(e, setting, w))
+		if e.file.isRequest {
+			e.warn("%s: %v", setting, w)
+		} else {
+			e.warn("%v", p.failInDocument(e, setting, w))
+		}
 	}
 }
 
-func (p *Plan) warnAboutClaims(e *entry, text document) {
+func (p *Plan) warnAboutClaims(ctx context.Context, e *entry, text document) {
+	parsed, known := iam.LoadIdentityPolicy([]byte(text), nil), p.next.Providers
+	if p.options.Direct && len(parsed.Claims()) > 0 {
+		var err error
+		if known, err = (providers{}).read(ctx, p.cluster, selection{}); err != nil {
+			e.warn("the claims were not checked: %v", err)
+			return
+		}
+	}
 	var named []string
-	for _, provider := range p.next.Providers {
+	for _, provider := range known {
 		named = append(named, provider.PolicyClaims...)
 	}
-	for _, claim := range iam.LoadIdentityPolicy([]byte(text), nil).ClaimsExcept(named) {
-		e.warn("no provider lists the claim %q in policy_claims, so an Allow that uses the claim never matches, and a Deny that uses it always matches", claim)
+	for _, claim := range parsed.ClaimsExcept(named) {
+		e.warn("no provider names the claim %q as a policy claim, so an Allow that uses the claim never matches, and a Deny that uses it always matches", claim)
 	}
 }
 

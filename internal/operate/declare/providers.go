@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/identity/openid"
 	"github.com/foci-store/foci/internal/protocol/reserved"
@@ -191,7 +192,7 @@ func (k providers) newSecrets(ctx context.Context, p *Plan, e *entry, next provi
 		hasSecret = *text != ""
 	}
 	if hasSecret && next.ClientID == "" {
-		return nil, e.refuse("client_id", "a client secret needs a client ID: set client_id, or write client_secret: none")
+		return nil, e.refuse("client_id", "a client secret is useless without a client ID: set the ID, or remove the secret")
 	}
 	return secrets, nil
 }
@@ -218,7 +219,15 @@ func (providers) check(p *Plan, e *entry, old, next provider) error {
 	}
 	for _, subject := range without(next.Blocked, old.Blocked) {
 		if account.IsPerson(strings.TrimPrefix(subject, string(rights.Client("")))) {
-			return e.refuse("blocked", "%q is Foci's ID for a person, so it would block nobody: use the person's subject", subject)
+			return e.refuse("blocked", "%q is Foci's ID for a person, so it would block nobody: use the person's subject, which the audit log shows", subject)
+		}
+		if strings.Contains(subject, "@") {
+			e.warn("%q looks like an email address, and a token without that address is not blocked; also block the person's subject, which the audit log shows", foci.Clip(subject))
+		}
+	}
+	for _, audience := range without(next.Audiences, old.Audiences) {
+		if definition.IsSharedAudience(audience) {
+			e.warn("all clients of the provider share the audience %q, so a token that names another client in its claim azp is refused; prefer an audience that only Foci uses", audience)
 		}
 	}
 	audiences := func(v provider) []string { return without(append([]string{v.ClientID}, v.Audiences...), []string{""}) }

@@ -48,12 +48,13 @@ type Request struct {
 	settings     *yaml.Node
 	// secrets holds the secrets by setting. They stay out of the settings, so that no difference or error can show them.
 	secrets map[string]string
+	lists   map[string]ListChange // lists holds the changes to lists by setting.
 }
 
 // NewRequest checks the names and the types of a request's settings, without contacting a cluster. The action is [Create],
 // [Change] or [Remove]. The settings may also be decoded JSON in which numbers are [json.Number].
 func (k Collection) NewRequest(action, name string, settings Settings) (*Request, error) {
-	r := &Request{in: k, action: action, name: name, secrets: map[string]string{}}
+	r := &Request{in: k, action: action, name: name, secrets: map[string]string{}, lists: map[string]ListChange{}}
 	if _, given := settings["secret"]; action == Create && k.Noun == aUser && !given {
 		r.GeneratedSecret = account.NewSecret()
 		completed := map[string]any{"secret": r.GeneratedSecret}
@@ -73,6 +74,15 @@ func refuseField(path, format string, args ...any) error {
 
 // node converts a JSON value to a YAML node that [decode] can store in a value of type t.
 func (r *Request) node(path string, v any, t reflect.Type) (*yaml.Node, error) {
+	if change, ok := v.(ListChange); ok {
+		r.lists[path], v = change, change.Add
+	}
+	if secret, ok := v.(Secret); ok && secret != "" {
+		r.secrets[path] = string(secret)
+		return &yaml.Node{Kind: yaml.MappingNode}, nil
+	} else if ok {
+		v = none
+	}
 	v = asJSON(v)
 	switch {
 	case v == nil:
@@ -172,11 +182,11 @@ func scalarNode(path string, v any, t reflect.Type) (*yaml.Node, error) {
 // plan is like [NewPlan] for a request.
 func (r *Request) plan(ctx context.Context, cl *client.Client, why string, o Options) (*Plan, error) {
 	o.Prune, o.Getenv = false, nil
-	c, err := r.readState(ctx, cl)
+	c, err := r.readState(ctx, cl, o.Direct)
 	if err != nil {
 		return nil, err
 	}
-	f := &file{isRequest: true}
+	f := &file{isRequest: true, isDirect: o.Direct}
 	if r.action != Remove {
 		f.root = mappingOf(r.in.Section, mappingOf(r.name, r.settings))
 	}
@@ -204,21 +214,24 @@ func mappingOf(key string, value *yaml.Node) *yaml.Node {
 func (r *Request) target() id { return id{r.in.Noun, r.name} }
 
 // readState returns the partial state that the request's plan needs.
-func (r *Request) readState(ctx context.Context, cl *client.Client) (*cluster, error) {
-	c, err := openCluster(ctx, cl, false)
-	if err != nil {
-		return nil, err
+func (r *Request) readState(ctx context.Context, cl *client.Client, direct bool) (c *cluster, err error) {
+	if direct {
+		c, err = r.readDirect(ctx, cl)
+	} else if c, err = openCluster(ctx, cl, false); err == nil {
+		err = c.readAround(ctx, r.target())
 	}
-	if err := c.readAround(ctx, r.target()); err != nil {
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	switch exists := c.has(r.target()); {
-	case exists && r.action == Create:
+	case c.has(r.target()) && r.action == Create:
 		return nil, errExists(r.target())
-	case !exists && r.action != Create:
+	case !c.has(r.target()) && r.action != Create:
 		return nil, r.in.errMissing(r.name)
 	case r.action == Remove:
 		return c, c.readDependents(ctx, r.target())
+	}
+	if err := r.resolveLists(&c.old); err != nil || direct {
+		return c, err
 	}
 	return c, c.readNeeded(ctx, r.target(), r.settings)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/throttle"
 )
 
@@ -36,18 +37,31 @@ func (r role) keyDuration() duration { return cmp.Or(r.MaxKeyDuration, r.MaxDura
 // roles implements kind.
 type roles struct{}
 
-func (roles) read(ctx context.Context, c *cluster, _ selection) (map[string]role, error) {
-	stored, err := account.Roles{Session: c.session}.All(ctx)
+func (roles) read(ctx context.Context, c *cluster, s selection) (map[string]role, error) {
+	store := account.Roles{Session: c.session}
+	withLimit := func(stored *account.Role) (r role, err error) {
+		r = roleOf(stored)
+		r.Limit, err = c.limitOf(ctx, throttle.Role, stored.Name)
+		return r, err
+	}
+	if c.direct != nil {
+		return readRecords(ctx, c, s, reserved.Roles, account.CheckRoleName, func(name string) (role, error) {
+			stored, err := store.Get(ctx, name)
+			if err != nil {
+				return role{}, err
+			}
+			return withLimit(stored)
+		})
+	}
+	stored, err := store.All(ctx)
 	if err != nil {
 		return nil, err
 	}
 	all := map[string]role{}
 	for _, s := range stored {
-		r := roleOf(s)
-		if r.Limit, err = c.limitOf(ctx, throttle.Role, s.Name); err != nil {
+		if all[s.Name], err = withLimit(s); err != nil {
 			return nil, err
 		}
-		all[s.Name] = r
 	}
 	return all, nil
 }
@@ -69,7 +83,7 @@ func (roles) check(p *Plan, e *entry, next role) error {
 	next.copyTo(&r)
 	switch {
 	case r.MaxDuration < account.MinDuration || r.MaxDuration > account.MaxRoleDuration:
-		return e.refuse("max_duration", "want a duration from 15 minutes to 90 days")
+		return e.refuse("max_duration", "the duration is out of range: want 15m to 90d")
 	case len(r.Users) > account.MaxRoleUsers:
 		return e.refuse("users", "a role can name at most %d users: add a second role", account.MaxRoleUsers)
 	}
@@ -97,13 +111,22 @@ func (k roles) plan(ctx context.Context, p *Plan, e *entry, old, next role) erro
 		if err != nil {
 			return err
 		}
+		mapped, err := store.Providers(ctx, e.name)
+		if err != nil {
+			return err
+		}
+		for _, name := range mapped {
+			e.warn("provider %s still has rules for an earlier role of this name, which apply to the new role", name)
+		}
 		add := store.Add
 		if removed {
-			e.risk("the role takes over the name of a removed role, with the policies, ACLs and rules of providers that still mention that name")
+			e.risk("the name belonged to a removed role, and the new role takes over the policies, ACLs and rules of providers that still mention that name")
 			add = store.TakeOver
 		}
 		old = next
-		old.Users = nil
+		if !p.options.Direct {
+			old.Users = nil
+		}
 		if p.old.hasRuleFor(e.name) { // An existing rule gives people the role at once, so the role must grant nothing yet.
 			old.Rights, old.Policies = "", p.meetOfAttachments(nil, next.Policies)
 		}

@@ -130,6 +130,8 @@ type cluster struct {
 	// partial reports that the old state has only the resources that one request needs. The printed form then has no
 	// references to secrets.
 	partial bool
+	// direct holds the settings of a direct request, and is nil otherwise.
+	direct *yaml.Node
 
 	old         state
 	jobs        []job.Job
@@ -162,7 +164,7 @@ func openCluster(ctx context.Context, cl *client.Client, printing bool) (c *clus
 // limitOf returns the rate limit of an existing user, role or bucket.
 func (c *cluster) limitOf(ctx context.Context, k throttle.Kind, name string) (limit, error) {
 	subject := throttle.Subject{Kind: k, Name: name}
-	if !c.partial || subject.Validate() != nil {
+	if !c.partial || subject.Validate() != nil || !c.needs("limit") {
 		return c.limits[subject], nil
 	}
 	l, err := throttle.Store{Session: c.session}.Get(ctx, subject)

@@ -14,6 +14,8 @@ import (
 type userGroup struct {
 	Policies []string `yaml:"policies"`
 	Disabled bool     `yaml:"disabled"`
+
+	damaged bool // damaged reports that the record is unreadable, and denies everything until it gets new policies.
 }
 
 // userGroups implements kind.
@@ -28,7 +30,7 @@ func (userGroups) read(ctx context.Context, c *cluster, s selection) (map[string
 		if g.Damaged {
 			c.note("user group %s is damaged, so its policies are unknown", name)
 		}
-		return userGroup{g.Policies, g.Disabled}, nil
+		return userGroup{g.Policies, g.Disabled, g.Damaged}, nil
 	})
 }
 
@@ -43,7 +45,9 @@ func (userGroups) references(_ string, g userGroup) []reference {
 }
 
 func (userGroups) plan(_ context.Context, p *Plan, e *entry, old, next userGroup) error {
-	if !e.changed() {
+	if old.damaged && p.options.Direct && e.has("policies") {
+		old.Policies = []string{barrier} // Like the barrier, the record denies everything, so even an empty list is a change.
+	} else if !e.changed() {
 		return nil
 	}
 	if err := e.fail("", account.CheckUserGroupName(e.name)); err != nil {
@@ -67,7 +71,7 @@ func (userGroups) plan(_ context.Context, p *Plan, e *entry, old, next userGroup
 			return account.UserGroups{Session: p.session}.Add(ctx, account.UserGroup{Name: e.name, Policies: old.Policies, Disabled: old.Disabled})
 		})
 	}
-	meet := userGroup{old.Policies, old.Disabled || next.Disabled}
+	meet := userGroup{Policies: old.Policies, Disabled: old.Disabled || next.Disabled}
 	if !slices.Contains(old.Policies, barrier) {
 		meet.Policies = p.meetOfAtMost(account.MaxUserPolicies, old.Policies, next.Policies)
 	}
@@ -76,7 +80,7 @@ func (userGroups) plan(_ context.Context, p *Plan, e *entry, old, next userGroup
 			return err
 		}
 		return account.UserGroups{Session: s}.Change(ctx, e.name, func(g *account.UserGroup) error {
-			changed := withChanges(userGroup{g.Policies, g.Disabled}, from, to)
+			changed := withChanges(userGroup{Policies: g.Policies, Disabled: g.Disabled}, from, to)
 			g.Policies, g.Disabled = changed.Policies, changed.Disabled
 			return nil
 		})

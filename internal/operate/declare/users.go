@@ -92,6 +92,16 @@ func (e *entry) checkAttached(policies []string) error {
 	if len(policies) > limit {
 		return e.refuse("policies", "at most %d policies can be attached: combine some of them", limit)
 	}
+	return e.checkNames("policies", policies, account.CheckPolicyName)
+}
+
+// checkNames validates the names in a setting of a direct request, which does not look up the named resources.
+func (e *entry) checkNames(setting string, names []string, check func(string) error) error {
+	for _, name := range names {
+		if err := check(name); err != nil && e.file.isDirect && e.has(setting) {
+			return e.fail(setting, err)
+		}
+	}
 	return nil
 }
 
@@ -103,23 +113,30 @@ func (p *Plan) planGrants(e *entry, userName, rightsText string, policies []stri
 	if err := e.checkAttached(policies); err != nil {
 		return err
 	}
-	for _, name := range p.next.Users[userName].Groups {
-		policies = slices.Concat(policies, p.next.UserGroups[name].Policies)
+	groups := p.next.Users[userName].Groups
+	regrants := e.has("rights") || e.has("policies") || e.has("user_groups")
+	if !e.changed() || !regrants || rightsText == "" || len(policies)+len(groups) == 0 { // Only rights can cause a warning.
+		return nil
 	}
-	if e.changed() && len(policies) > 0 && rightsText != "" { // Only rights can cause a warning.
-		p.add(concluding, e, func(ctx context.Context) error {
-			warnings, err := account.Policies{Session: p.session}.Warnings(ctx, userName, rightsText, policies)
-			for _, w := range warnings {
-				p.options.Notify(fmt.Sprintf("%v: %s", e.id, w))
-			}
-			return err
-		})
-	}
+	p.add(concluding, e, func(ctx context.Context) error {
+		inherited, errGroups := account.UserGroups{Session: p.session}.Policies(ctx, groups)
+		warnings, err := account.Policies{Session: p.session}.Warnings(ctx, userName, rightsText, slices.Concat(inherited, policies))
+		if err := cmp.Or(errGroups, err); err != nil { // The change has succeeded.
+			warnings = append(warnings, "the rights were not compared with the policies: "+err.Error())
+		}
+		for _, w := range warnings {
+			p.options.Notify(fmt.Sprintf("%v: %s", e.id, w))
+		}
+		return nil
+	})
 	return nil
 }
 
 func (k users) plan(ctx context.Context, p *Plan, e *entry, old, next user) error {
 	if err := cmp.Or(e.fail("", account.CheckName(e.name)), p.planGrants(e, e.name, next.Rights, next.Policies)); err != nil {
+		return err
+	}
+	if err := e.checkNames("user_groups", next.Groups, account.CheckUserGroupName); err != nil {
 		return err
 	}
 	if len(next.Groups) > account.MaxUserGroups {
@@ -163,7 +180,7 @@ func (k users) create(ctx context.Context, p *Plan, e *entry, u user, secret str
 	removed, err := store.WasRemoved(ctx, e.name)
 	create := store.Create
 	if removed {
-		e.risk("the user takes over the name of a removed user, with all access that policies, ACLs and destinations still grant to that name")
+		e.risk("the name belonged to a removed user, and the new user takes over all access that policies, ACLs and destinations still grant to that name")
 		create = store.TakeOver
 	}
 	p.add(widening, e, func(ctx context.Context) error {
