@@ -60,6 +60,11 @@ func (f *keyFlags) spec(c *cobra.Command, name string, now time.Time) (k account
 	if c.Flags().Changed("policy") && len(f.policies) == 0 {
 		return k, command.Usagef("--policy is empty: give it a value, or leave it out")
 	}
+	for _, name := range f.policies {
+		if err := account.CheckPolicyName(name); err != nil {
+			return k, command.Usage(err)
+		}
+	}
 	k.Name, k.Policies, k.AccessKey = name, f.policies, f.accessKey
 	if c.Flags().Changed("access-key") && f.accessKey == "" {
 		return k, command.Usagef("--access-key is empty: give it a value, or leave it out")

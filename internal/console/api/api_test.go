@@ -303,7 +303,7 @@ func TestRemovedNameIsARisk(t *testing.T) {
 		for _, section := range []string{"users", "roles"} {
 			r.create(section, `{"name":"ann"}`)
 			r.do("DELETE", section+"/ann", "").want(204)
-			r.do("POST", section, `{"name":"ann"}`).want(409, "risks_not_accepted", "takes over the name of a removed")
+			r.do("POST", section, `{"name":"ann"}`).want(409, "risks_not_accepted", "belonged to a removed")
 			r.do("GET", section+"/ann", "").want(404)
 			r.create(section+"?accept_risks=true", `{"name":"ann"}`)
 		}
