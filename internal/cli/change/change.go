@@ -3,6 +3,7 @@
 package change
 
 import (
+	"cmp"
 	"context"
 	"encoding"
 	"encoding/json"
@@ -153,24 +154,24 @@ func valueOf(f *pflag.Flag) any {
 	}
 }
 
-// inTermsOfFlags replaces the name of a refused setting with its flag, and makes the refusal a usage error.
+// inTermsOfFlags names the flags of the setting at fault. It makes the refusal of a value a usage error.
 func inTermsOfFlags(c *cobra.Command, err error) error {
-	refused, ok := errors.AsType[*declare.FieldError](err)
-	if !ok {
-		return err
+	field := foci.FieldOf(err)
+	refused, isRefused := errors.AsType[*declare.FieldError](err)
+	if isRefused {
+		field, err = cmp.Or(refused.Field, field), refused.Err
 	}
 	var flags []string
 	c.Flags().Visit(func(f *pflag.Flag) {
 		setting := settingOf(f)
-		if outer, _, _ := strings.Cut(setting, "."); setting != "" && (setting == refused.Field || outer == refused.Field) {
+		if outer, _, _ := strings.Cut(setting, "."); setting != "" && (setting == field || outer == field) {
 			flags = append(flags, "--"+f.Name)
 		}
 	})
-	err = refused.Err
 	if len(flags) > 0 {
 		err = fmt.Errorf("%s: %w", strings.Join(flags, ", "), err)
 	}
-	if kind := foci.KindOf(err); kind == foci.Invalid || kind == foci.NotFound && len(flags) > 0 {
+	if kind := foci.KindOf(err); isRefused && (kind == foci.Invalid || kind == foci.NotFound && len(flags) > 0) {
 		return command.Usage(err)
 	}
 	return err
