@@ -256,15 +256,17 @@ func (b *bucketChange) planVersioning(ctx context.Context) error {
 	case from == enabled && to == suspended:
 		b.risk("without versioning, writes and deletions destroy the versions that they replace")
 	}
+	// A bucket from release 0.3.0 can have a versioning state that the layout lacks.
+	stores := from != to || to != off && b.pins("versioning")
 	switch {
 	case b.next.ObjectLock && !b.old.ObjectLock:
 		b.risk("object lock cannot be turned off again")
 		b.set(preparing, client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}})
 		p := peer.Of(b.p.cl)
 		return b.fail("object_lock", p.CheckBucketChange(ctx, p.Layout(), &layout.BucketChange{Name: b.name, ObjectLock: &record.BucketLock{}}))
-	case from != to && to == enabled:
+	case stores && to == enabled:
 		b.set(preparing, client.BucketSettings{Versioning: client.VersioningEnabled})
-	case from != to: // The old lifecycle rules must not run without versioning.
+	case stores: // The old lifecycle rules must not run without versioning.
 		b.set(concluding, client.BucketSettings{Versioning: client.VersioningSuspended})
 	}
 	return nil
