@@ -85,24 +85,19 @@ func (v provider) copyTo(p *openid.Provider) {
 // providers implements kind.
 type providers struct{}
 
-func (k providers) read(ctx context.Context, c *cluster, _ selection) (map[string]provider, error) {
-	stored, err := openid.Store{Session: c.session}.All(ctx)
-	if err != nil {
-		return nil, err
-	}
-	all := map[string]provider{}
-	for _, s := range stored {
-		v := providerOf(s)
-		secret, token := s.HasSecrets()
-		v.ClientSecret, v.BearerToken = c.printedRef(secret, "client-secret-"+s.Name), c.printedRef(token, "bearer-token-"+s.Name)
-		sealed, err := k.sealed(ctx, c, s.Name)
+func (k providers) read(ctx context.Context, c *cluster, s selection) (map[string]provider, error) {
+	return readRecords(ctx, c, s, reserved.Providers, openid.CheckName, func(name string) (provider, error) {
+		stored, err := openid.Store{Session: c.session}.Get(ctx, name)
 		if err != nil {
-			return nil, err
+			return provider{}, err
 		}
+		v := providerOf(stored)
+		secret, token := stored.HasSecrets()
+		v.ClientSecret, v.BearerToken = c.printedRef(secret, "client-secret-"+name), c.printedRef(token, "bearer-token-"+name)
+		sealed, err := k.sealed(ctx, c, name)
 		v.secretsMade = []time.Time{sealed["client_secret"].Made, sealed["bearer_token"].Made}
-		all[s.Name] = v
-	}
-	return all, nil
+		return v, err
+	})
 }
 
 func (providers) blank() provider { return provider{} }

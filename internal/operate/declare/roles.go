@@ -38,32 +38,15 @@ func (r role) keyDuration() duration { return cmp.Or(r.MaxKeyDuration, r.MaxDura
 type roles struct{}
 
 func (roles) read(ctx context.Context, c *cluster, s selection) (map[string]role, error) {
-	store := account.Roles{Session: c.session}
-	withLimit := func(stored *account.Role) (r role, err error) {
-		r = roleOf(stored)
-		r.Limit, err = c.limitOf(ctx, throttle.Role, stored.Name)
-		return r, err
-	}
-	if c.direct != nil {
-		return readRecords(ctx, c, s, reserved.Roles, account.CheckRoleName, func(name string) (role, error) {
-			stored, err := store.Get(ctx, name)
-			if err != nil {
-				return role{}, err
-			}
-			return withLimit(stored)
-		})
-	}
-	stored, err := store.All(ctx)
-	if err != nil {
-		return nil, err
-	}
-	all := map[string]role{}
-	for _, s := range stored {
-		if all[s.Name], err = withLimit(s); err != nil {
-			return nil, err
+	return readRecords(ctx, c, s, reserved.Roles, account.CheckRoleName, func(name string) (role, error) {
+		stored, err := account.Roles{Session: c.session}.Get(ctx, name)
+		if err != nil {
+			return role{}, err
 		}
-	}
-	return all, nil
+		r := roleOf(stored)
+		r.Limit, err = c.limitOf(ctx, throttle.Role, name)
+		return r, err
+	})
 }
 
 func (roles) blank() role { return role{MaxDuration: duration(account.DefaultRoleDuration)} }
