@@ -39,7 +39,7 @@ type roles struct{}
 
 func (roles) read(ctx context.Context, c *cluster, s selection) (map[string]role, error) {
 	return readRecords(ctx, c, s, reserved.Roles, account.CheckRoleName, func(name string) (role, error) {
-		stored, err := account.Roles{Session: c.session}.Get(ctx, name)
+		stored, err := account.Roles{Session: c.session}.Inspect(ctx, name)
 		if err != nil {
 			return role{}, err
 		}
