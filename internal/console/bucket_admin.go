@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -78,13 +77,11 @@ func (h *bucketSettingsHandlers) saveBucket(w http.ResponseWriter, r *http.Reque
 	ctx, page := r.Context(), link("/buckets/settings", "bucket", b.Name)
 	f := mergeBucketForm(r.PostForm, b)
 	change := f.change(b)
-	f.refuse("compress", layout.Compression(change.Compression).Check())
 	buckets := h.policy.buckets(ctx)
-	if err := buckets.Check(ctx, b.Name, change); foci.KindOf(err) == foci.Denied || change.Encryption == nil {
+	if len(f.Errors) == 0 {
+		err := buckets.Check(ctx, b.Name, change)
 		recordRefusal(r, err)
-		f.refuse("", err)
-	} else {
-		f.refuse("encryption", err)
+		f.refuseSetting(err)
 	}
 	if len(f.Errors) > 0 {
 		return h.renderBucketSettings(w, r, b, f)

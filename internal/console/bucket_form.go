@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/url"
 	"regexp"
@@ -106,6 +107,18 @@ func (f *bucketForm) refuse(field string, err error) {
 	}
 }
 
+// bucketFormFields is like [formFields] for the settings of a bucket.
+var bucketFormFields = map[string]string{"object_lock": "lock", "default_retention": "period", "quota.bytes": "quota-bytes", "quota.objects": "quota-objects"}
+
+// refuseSetting records the error of a request at the field of its setting, unless err is nil.
+func (f *bucketForm) refuseSetting(err error) {
+	field := ""
+	if e, ok := errors.AsType[*fieldError](inSettingField(bucketFormFields, err)); ok {
+		field, err = e.field, e.error
+	}
+	f.refuse(field, err)
+}
+
 // number parses a field that holds a non-negative integer. An empty field is zero.
 func (f *bucketForm) number(field string, bits int) int64 {
 	text := strings.TrimSpace(f.Get(field))
@@ -162,15 +175,12 @@ func (f *bucketForm) change(b *client.Bucket) (s client.BucketSettings) {
 	current := bucketFields(b)
 	edited := func(field string) bool { return f.Get(field) != current.Get(field) }
 	if edited("versioning") {
-		s.Versioning = client.Versioning(f.Get("versioning"))
-		if s.Versioning != client.VersioningEnabled && s.Versioning != client.VersioningSuspended {
-			f.refuse("versioning", invalidf("%.40q: want enabled or suspended; versioning cannot be turned off", s.Versioning))
-		}
+		s.Versioning = client.Versioning(cmp.Or(f.Get("versioning"), "off"))
 	}
 	quota := client.Quota{Bytes: client.KeepLimit, Objects: client.KeepLimit}
 	if edited("quota-bytes") {
 		var size display.Size
-		f.refuse("quota-bytes", size.Set(cmp.Or(spaceBeforeUnit.ReplaceAllString(strings.TrimSpace(f.Get("quota-bytes")), "$1"), "0")))
+		f.refuse("quota-bytes", size.Set(sizeSetting(f.Get("quota-bytes"))))
 		quota.Bytes, s.Quota = int64(size), &quota
 	}
 	if edited("quota-objects") {
@@ -188,8 +198,6 @@ func (f *bucketForm) change(b *client.Bucket) (s client.BucketSettings) {
 	switch {
 	case b.ObjectLock != nil && !f.checked("lock"):
 		f.refuse("lock", invalidf("object lock cannot be turned off; to stop locking new versions, set the default retention to None"))
-	case b.ObjectLock != nil && s.Versioning == client.VersioningSuspended:
-		f.refuse("versioning", bucketadmin.ErrLockNeedsVersioning)
 	case f.Get("mode") != "" && (edited("mode") || edited("period") || edited("unit")):
 		var err error
 		lock.Retention, err = bucketadmin.ParseRetention(f.Get("mode") + ":" + strings.TrimSpace(f.Get("period")) + f.Get("unit"))

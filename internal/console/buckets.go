@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/buckets/lifecycle"
+	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
@@ -25,7 +26,7 @@ type Buckets interface {
 	Create(ctx context.Context, name string, c *bucketadmin.Creation) error
 	// Remove removes an empty bucket.
 	Remove(ctx context.Context, name string, o client.BucketOptions) error
-	// Check fails if Set would be denied, or if the nodes lack the master key. It changes nothing.
+	// Check fails if Set would be denied or refused. It changes nothing.
 	Check(ctx context.Context, name string, s client.BucketSettings) error
 	// Set changes the settings of a bucket.
 	Set(ctx context.Context, name string, s client.BucketSettings) error
@@ -70,16 +71,19 @@ func (n NativeBuckets) Remove(ctx context.Context, name string, o client.BucketO
 }
 
 // Check implements [Buckets].
-func (n NativeBuckets) Check(ctx context.Context, _ string, s client.BucketSettings) error {
-	if s.Encryption == nil {
-		return nil
-	}
-	return n.Session.Client().CheckEncryption(ctx, *s.Encryption)
+func (n NativeBuckets) Check(ctx context.Context, name string, s client.BucketSettings) error {
+	return n.change(ctx, name, s, true)
 }
 
 // Set implements [Buckets].
 func (n NativeBuckets) Set(ctx context.Context, name string, s client.BucketSettings) error {
-	return n.Session.Client().SetBucket(ctx, name, s)
+	return n.change(ctx, name, s, false)
+}
+
+func (n NativeBuckets) change(ctx context.Context, name string, s client.BucketSettings, dryRun bool) error {
+	call := declare.Call{Why: s.Why, DryRun: dryRun, AcceptRisks: true, Direct: true} // The page has confirmed the consequences.
+	_, err := declare.Buckets.Perform(ctx, n.Session.Client(), declare.Change, name, declare.SettingsOf(s), call)
+	return err
 }
 
 // Lifecycle implements [Buckets].

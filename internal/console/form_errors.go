@@ -38,16 +38,21 @@ func inFieldIfTaken(field string, err error) error {
 
 // inSettingField attributes an error about a setting to the form field for that setting. The fields map gives the
 // field of each setting, and its key "" stands for the resource as a whole. If a setting is not in the map, its field
-// has the same name as the setting.
+// has the name of the setting, with hyphens.
 func inSettingField(fields map[string]string, err error) error {
 	refused, ok := errors.AsType[*declare.FieldError](err)
 	if !ok {
-		return inFieldIfTaken("name", err)
+		return err
 	}
-	if field := cmp.Or(fields[refused.Field], refused.Field); field != "" {
+	setting := cmp.Or(refused.Field, foci.FieldOf(err))
+	field, isRenamed := fields[setting]
+	if !isRenamed {
+		field = strings.ReplaceAll(setting, "_", "-")
+	}
+	if field != "" {
 		return &fieldError{field, refused.Err}
 	}
-	return err
+	return refused.Err
 }
 
 // flagFields maps command-line flags to form fields, because errors from shared code may mention those flags.

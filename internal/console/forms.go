@@ -46,6 +46,15 @@ func sentVersion(form url.Values) (foci.Version, error) {
 	return v, nil
 }
 
+// checkVersion fails unless a form was shown for the present version of a record.
+func checkVersion(form url.Values, what string, present foci.Version) error {
+	seen, err := sentVersion(form)
+	if err == nil && seen != present {
+		return errChanged(what, remedyReopen)
+	}
+	return err
+}
+
 // errChanged returns the error for a form whose record has changed since the form was shown.
 func errChanged(what, remedy string) error {
 	return foci.Errorf(foci.PreconditionFailed, "Nothing was changed, because someone else has changed %s since you opened this page. %s", what, remedy)

@@ -85,7 +85,7 @@ func (h *destinationHandlers) sent(r *http.Request) (destinationRow, error) {
 func (h *destinationHandlers) show(w http.ResponseWriter, r *http.Request, refused error) error {
 	form := r.PostForm
 	if refused == nil { // The version is read first, so it is never newer than the settings that the form shows.
-		stored, err := collection(destinationSection).Get(r.Context(), h.client, r.URL.Query().Get("name"))
+		stored, err := declare.Destinations.Get(r.Context(), h.client, r.URL.Query().Get("name"))
 		if err != nil {
 			return err
 		}
@@ -152,12 +152,14 @@ func (h *destinationHandlers) save(w http.ResponseWriter, r *http.Request) error
 	}
 	s, err := changedSettings(d.Destination, r.PostForm)
 	if err == nil {
-		err = h.execute(r, declare.Change, s, unchangedSince(r.PostForm.Get("version")))
+		err = h.perform(r, declare.Change, s, cmp.Or(r.PostForm.Get("version"), versionMissing))
 	}
 	switch kind := foci.KindOf(err); {
 	case err == nil:
 		return h.ui.redirect(w, r, destinationsPath, "Saved the destination "+d.Name+". Its jobs use the new settings within a few seconds.")
-	case kind == foci.PreconditionFailed, kind == foci.Conflict:
+	case kind == foci.Conflict:
+		return errChanged("the destination", remedyReopen)
+	case kind == foci.PreconditionFailed:
 		return err
 	}
 	return h.show(w, r, inSettingField(destinationFields, err))
@@ -177,30 +179,15 @@ func (h *destinationHandlers) remove(w http.ResponseWriter, r *http.Request) err
 	}); !ok {
 		return err
 	}
-	if err := h.execute(r, declare.Remove, nil, unconditional{}); err != nil {
+	if err := h.perform(r, declare.Remove, nil, ""); err != nil {
 		return err
 	}
 	return h.ui.redirect(w, r, destinationsPath, "Removed the destination "+d.Name+".")
 }
 
-func (h *destinationHandlers) execute(r *http.Request, action string, s settings, when declare.Supervisor) error {
-	request, err := collection(destinationSection).NewRequest(action, r.URL.Query().Get("name"), s)
-	if err != nil {
-		return err
-	}
-	return request.Execute(r.Context(), h.client, "foci console", declare.Options{AcceptRisks: true, Notify: func(string) {}}, when)
-}
-
-// unchangedSince is the [declare.Supervisor] that applies a plan only if the destination still has the version that the
-// supervisor holds.
-type unchangedSince string
-
-func (unchangedSince) IsConditional() bool                            { return true }
-func (unchangedSince) Run(ctx context.Context, p *declare.Plan) error { return p.Apply(ctx) }
-
-func (v unchangedSince) CheckVersion(version string) error {
-	if version != string(v) {
-		return errChanged("the destination", remedyReopen)
-	}
-	return nil
+// perform changes or removes the destination that a request names. The version may be empty; see [declare.Call].
+func (h *destinationHandlers) perform(r *http.Request, action string, s settings, version string) error {
+	call := declare.Call{Why: "foci console", AcceptRisks: true, Version: version}
+	_, err := declare.Destinations.Perform(r.Context(), h.client, action, r.URL.Query().Get("name"), s, call)
+	return err
 }

@@ -61,8 +61,8 @@ type settings = map[string]any
 type jobForm struct {
 	path, title, template string
 	defaults              url.Values
-	kind                  destination.Kind // kind is empty if the job has no destination.
-	section               string           // section names the job's collection.
+	kind                  destination.Kind   // kind is empty if the job has no destination.
+	section               declare.Collection // section is the collection of the job.
 	notice                string
 	fields                map[string]string // fields is the argument of [inSettingField] for the job.
 
@@ -75,7 +75,7 @@ type jobForm struct {
 var destinationFields = map[string]string{"": "address"}
 
 var backupForm = jobForm{
-	path: backupFormPath, title: "Schedule a backup", template: "backup-form", kind: destination.S3, section: "backups",
+	path: backupFormPath, title: "Schedule a backup", template: "backup-form", kind: destination.S3, section: declare.Backups,
 	defaults: url.Values{"name": {"nightly"}, "interval": {"24h"}, "at": {"03:00"}},
 	notice:   "Added the schedule. Its first backup begins now.",
 	fields:   map[string]string{"repository": "bucket"},
@@ -113,7 +113,7 @@ func scheduleSettings(field func(string) string, repository string) settings {
 }
 
 var alertForm = jobForm{
-	path: alertFormPath, title: "Add an alert", template: "alert-form", kind: destination.Webhook, section: "alerts",
+	path: alertFormPath, title: "Add an alert", template: "alert-form", kind: destination.Webhook, section: declare.Alerts,
 	defaults: url.Values{"name": {"chat"}},
 	notice:   "Added the alert. Send a test message to check it.",
 	describe: func(field func(string) string, to string) (settings, string, settings) {
@@ -162,7 +162,7 @@ func (h *jobSetupHandlers) add(w http.ResponseWriter, r *http.Request, f *jobFor
 	if err != nil {
 		return h.show(w, r, f, r.PostForm, err)
 	}
-	recordChange(r, "Added "+name+" to the "+f.section+".")
+	recordChange(r, "Added "+name+" to the "+f.section.Section+".")
 	return h.ui.redirectUnlogged(w, r, jobSection.Path, notice)
 }
 
@@ -181,51 +181,30 @@ func (h *jobSetupHandlers) create(ctx context.Context, f *jobForm, field func(st
 	case existing != "" && field("address")+field("region")+field("access")+field("secret") != "":
 		return "", inField("destination", invalidf("either select an existing destination, or fill in the fields of a new destination"))
 	case existing != "" || f.kind == "":
-		return name, inSettingField(f.fields, h.change(ctx, f.section, declare.Create, name, jobSettings))
+		return name, inSettingField(f.fields, h.change(ctx, f.section, declare.Create, name, jobSettings, nil))
 	}
 	newDestination["kind"] = string(f.kind)
 	if err := destination.CheckName(to); err != nil {
 		return "", inField("name", err)
 	}
-	if err := h.changeAndReport(ctx, "destinations", declare.Create, to, newDestination, report); err != nil {
+	if err := h.change(ctx, declare.Destinations, declare.Create, to, newDestination, report); err != nil {
 		return "", inSettingField(destinationFields, err)
 	}
-	err := inSettingField(f.fields, h.change(ctx, f.section, declare.Create, name, jobSettings))
+	err := inSettingField(f.fields, h.change(ctx, f.section, declare.Create, name, jobSettings, nil))
 	if err != nil {
 		undoing, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 		defer cancel()
-		err = errors.Join(err, h.change(undoing, "destinations", declare.Remove, to, nil))
+		err = errors.Join(err, h.change(undoing, declare.Destinations, declare.Remove, to, nil, nil))
 	}
 	return name, err
 }
 
 // change creates or removes one resource. The user has confirmed any removal.
-func (h *jobSetupHandlers) change(ctx context.Context, section, action, name string, s settings) error {
-	return h.changeAndReport(ctx, section, action, name, s, func(string) {})
+// The function report gets each message for the administrator, unless it is nil.
+func (h *jobSetupHandlers) change(ctx context.Context, in declare.Collection, action, name string, s settings, report func(string)) error {
+	_, err := in.Perform(ctx, h.client, action, name, s, declare.Call{Why: "foci console", AcceptRisks: action == declare.Remove, Notify: report})
+	return inFieldIfTaken("name", err)
 }
-
-// changeAndReport is like change, and also calls report with each message for the administrator.
-func (h *jobSetupHandlers) changeAndReport(ctx context.Context, section, action, name string, s settings, report func(string)) error {
-	request, err := collection(section).NewRequest(action, name, s)
-	if err != nil {
-		return err
-	}
-	o := declare.Options{AcceptRisks: action == declare.Remove, Notify: report}
-	return request.Execute(ctx, h.client, "foci console", o, unconditional{})
-}
-
-// collection returns the collection of a section of a declaration.
-func collection(section string) declare.Collection {
-	all := declare.Collections()
-	return all[slices.IndexFunc(all, func(c declare.Collection) bool { return c.Section == section })]
-}
-
-// unconditional is the [declare.Supervisor] that applies every plan.
-type unconditional struct{}
-
-func (unconditional) IsConditional() bool                            { return false }
-func (unconditional) CheckVersion(string) error                      { return nil }
-func (unconditional) Run(ctx context.Context, p *declare.Plan) error { return p.Apply(ctx) }
 
 // sentJob returns the job that a form names. The job must have one of the given kinds.
 func (h *jobSetupHandlers) sentJob(r *http.Request, kinds ...job.Kind) (job.Job, error) {
@@ -288,7 +267,7 @@ func (h *jobSetupHandlers) remove(w http.ResponseWriter, r *http.Request) error 
 	if ok, err := h.ui.confirmed(w, r, confirmation{Title: "Remove " + j.Name + "?", Text: text, Button: "Remove"}); !ok {
 		return err
 	}
-	if err := h.change(r.Context(), f.section, declare.Remove, name, nil); err != nil {
+	if err := h.change(r.Context(), f.section, declare.Remove, name, nil, nil); err != nil {
 		return err
 	}
 	if j.Kind == job.Alerts {
@@ -303,7 +282,7 @@ func (h *jobSetupHandlers) remove(w http.ResponseWriter, r *http.Request) error 
 func (h *jobSetupHandlers) removeUnused(ctx context.Context, name string) error {
 	d, err := destination.NewStore(h.session).Get(ctx, name)
 	if err == nil && len(d.Users)+len(d.Buckets) == 0 {
-		err = h.change(ctx, "destinations", declare.Remove, name, nil)
+		err = h.change(ctx, declare.Destinations, declare.Remove, name, nil, nil)
 	}
 	if kind := foci.KindOf(err); kind == foci.NotFound || kind == foci.PreconditionFailed {
 		return nil

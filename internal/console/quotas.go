@@ -3,16 +3,18 @@ package console
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"net/http"
 	"strconv"
 	"strings"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/objectlock"
+	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/access"
 )
@@ -83,31 +85,6 @@ func quotaFormOf(l *layout.Layout, prefix string) quotaForm {
 
 func maxRetentionText(days int64) string { return objectlock.Maximum(days).String() }
 
-// options validates the form.
-func (f *quotaForm) options() (o bucketlayout.PrefixQuotaOptions, _ error) {
-	var size display.Size
-	if err := size.Set(cmp.Or(spaceBeforeUnit.ReplaceAllString(f.Bytes, "$1"), "0")); err != nil {
-		return o, inField("bytes", invalidf("size limit: %v", err))
-	}
-	objects, objectsErr := strconv.ParseUint(cmp.Or(f.Objects, "0"), 10, 63)
-	buckets, bucketsErr := strconv.ParseUint(cmp.Or(f.Buckets, "0"), 10, 63)
-	notNumber := invalidf("the limits on objects and buckets must be whole numbers, or empty for no limit")
-	switch {
-	case objectsErr != nil:
-		return o, inField("objects", notNumber)
-	case bucketsErr != nil:
-		return o, inField("buckets", notNumber)
-	}
-	var retention objectlock.Maximum
-	if err := retention.Set(cmp.Or(f.MaxRetention, "0")); err != nil {
-		return o, inField("max-retention", invalidf("maximum retention: %v", err))
-	}
-	o.MaxRetentionDays = new(int64(retention))
-	o.Bytes, o.Objects, o.Buckets = new(int64(size)), new(int64(objects)), new(int64(buckets))
-	o.IfAbsent, o.Why = f.Version == "", "foci console: set the quota of prefix "+f.Prefix
-	return o, inField("prefix", layout.CheckPrefix(f.Prefix))
-}
-
 // newestLayout returns a layout that has the changes which were made through other nodes.
 func (h *quotaHandlers) newestLayout(ctx context.Context) (*layout.Layout, error) {
 	p := peer.Of(h.client)
@@ -148,29 +125,29 @@ func (h *quotaHandlers) render(w http.ResponseWriter, r *http.Request, page *quo
 func (h *quotaHandlers) save(w http.ResponseWriter, r *http.Request) error {
 	field := func(name string) string { return strings.TrimSpace(r.PostForm.Get(name)) }
 	f := quotaForm{field("prefix"), field("bytes"), field("objects"), field("buckets"), field("max-retention"), field("version")}
-	l, err := h.newestLayout(r.Context())
-	if err != nil {
+	c := change{declare.Quotas, f.Prefix, declare.Settings{
+		"bytes": sizeSetting(f.Bytes), "objects": json.Number(cmp.Or(f.Objects, "0")), "buckets": json.Number(cmp.Or(f.Buckets, "0")),
+		"max_retention": cmp.Or(f.MaxRetention, "0"),
+	}}
+	unchanged := func() error {
+		l, err := h.newestLayout(r.Context())
+		if err == nil && f.Version != "" && f.Version != l.SettingsSum(f.Prefix+"*") {
+			return errChanged("the quota", remedyReopen)
+		}
 		return err
 	}
-	o, err := f.options()
-	if err != nil {
-		return h.render(w, r, &quotaPage{Form: f, Err: err})
+	if err := unchanged(); err != nil {
+		return err
 	}
-	cl := h.client
-	switch overlap := layout.Overlap(f.Prefix, l.PrefixQuotas); {
-	case f.Version != "" && f.Version != l.SettingsSum(f.Prefix+"*"):
-		return errChanged("the quota", remedyReopen)
-	case f.Version != "":
-		watch := new(peer.Watch)
-		watch.SawBucket(l, f.Prefix+"*")
-		cl = peer.With(cl, peer.Options{Watch: watch})
-	case overlap != "" && !l.PrefixQuotas.Has(f.Prefix):
-		c := confirmation{Title: "Add an overlapping quota?", Text: "Note that " + overlap + ".", Button: "Add quota", Cancel: quotasPath}
-		if o.AcceptOverlap, err = h.ui.confirmed(w, r, c); !o.AcceptOverlap {
-			return err
-		}
+	action, call := declare.Change, declare.Call{Check: unchanged}
+	if f.Version == "" {
+		action = declare.Create
+		call.Confirm = h.ui.confirmRisks(w, r, confirmation{Title: "Add an overlapping quota?", Button: "Add quota", Cancel: quotasPath})
 	}
-	if err := bucketlayout.SetPrefixQuota(r.Context(), cl, f.Prefix, o); err != nil {
+	switch err := c.perform(r, h.client.Session(client.SessionOptions{}), action, call); {
+	case errors.Is(err, errUnconfirmed):
+		return nil
+	case err != nil:
 		return h.render(w, r, &quotaPage{Form: f, Err: inFieldIfTaken("prefix", err)})
 	}
 	return h.ui.redirect(w, r, quotasPath, "Saved the quota of the prefix "+f.Prefix+".")

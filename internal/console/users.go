@@ -12,9 +12,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/delivery"
-	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 const usersPerPage = 100
@@ -109,10 +109,6 @@ type userForm struct {
 	WasRemoved bool
 }
 
-// takesOver reports whether a form consents to reusing the name of a removed user. The checkbox holds the refused name,
-// so the consent does not pass to another name that is typed later.
-func takesOver(r *http.Request, name string) bool { return r.PostForm.Get("take-over") == name }
-
 func (h *userHandlers) renderForm(w http.ResponseWriter, r *http.Request, title, template string, f userForm) (err error) {
 	if f.Choices, err = policyChoices(r.Context(), h.policies, f.Policies); err != nil {
 		return err
@@ -134,20 +130,14 @@ func (h *userHandlers) add(w http.ResponseWriter, r *http.Request) error {
 	key := newKey{Pair: account.Pair{AccessKey: f.Name, SecretKey: secret}, Added: true}
 	allowed, err := f.Rights.parse()
 	if err == nil {
-		err = cmp.Or(inField("name", auth.CheckClientName(f.Name)), inField("secret", account.CheckSecret(secret)))
-	}
-	if err == nil {
 		key.Warnings, err = h.warnings(r.Context(), &f.userRow, allowed.String())
 	}
-	create := h.users.Create
-	if takesOver(r, f.Name) {
-		create = h.users.TakeOver
-	}
 	if err == nil {
-		err = create(r.Context(), f.Name, account.Access{Rights: allowed, Policies: f.Policies, Groups: f.Groups}, key.SecretKey)
+		s := declare.Settings{"secret": declare.Secret(secret), "rights": allowed.String(), "policies": f.Policies, "user_groups": f.Groups}
+		err = change{declare.Users, f.Name, s}.create(r, h.users.Session)
 	}
 	if err != nil {
-		f.Err, f.WasRemoved = inFieldIfTaken("name", err), errors.Is(err, account.ErrRemovedName)
+		f.Err, f.WasRemoved = err, errors.Is(err, account.ErrRemovedName)
 		return h.renderForm(w, r, "Add a user", "user-new", f)
 	}
 	if allowed.String() == "" && len(f.Policies)+len(f.Groups) == 0 {
@@ -229,7 +219,7 @@ func (h *userHandlers) renderUser(w http.ResponseWriter, r *http.Request, row us
 }
 
 func (h *userHandlers) setRights(w http.ResponseWriter, r *http.Request) error {
-	users, row, err := h.findUnchanged(r)
+	_, row, err := h.findUnchanged(r)
 	if err != nil {
 		return err
 	}
@@ -238,7 +228,7 @@ func (h *userHandlers) setRights(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return h.renderUser(w, r, row, err)
 	}
-	if err := changeAccess(r, users, row.Name, func(a *account.Access) { a.Rights = allowed }); err != nil {
+	if err := h.set(r, "rights", allowed.String()); err != nil {
 		return err
 	}
 	return h.ui.redirect(w, r, link("/users/user", "name", row.Name), "Saved the rights of "+row.Name+". They apply within a second.")

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/operate/declare"
 )
 
 // userGroupHandlers serves the pages that manage user groups.
@@ -70,8 +71,9 @@ func (h *userGroupHandlers) list(w http.ResponseWriter, r *http.Request, entered
 
 func (h *userGroupHandlers) add(w http.ResponseWriter, r *http.Request) error {
 	g := account.UserGroup{Name: r.PostForm.Get("name"), Policies: r.PostForm["policy"]}
-	if err := h.groups.Add(r.Context(), g); err != nil {
-		return h.list(w, r, &g, inField("name", err))
+	err := change{declare.UserGroups, g.Name, declare.Settings{"policies": g.Policies}}.create(r, h.groups.Session)
+	if err != nil {
+		return h.list(w, r, &g, err)
 	}
 	return h.ui.redirect(w, r, userGroupURL(g.Name), "Added the user group "+g.Name+".")
 }
@@ -93,24 +95,19 @@ func (h *userGroupHandlers) show(w http.ResponseWriter, r *http.Request, refused
 	return h.ui.renderForm(w, r, view{Title: "User group " + g.Name, Nav: "users", Template: "user-group", Data: f}, refused)
 }
 
-// checkUnchanged fails if a user group has changed since its form was shown.
-func checkUnchanged(r *http.Request, g *account.UserGroup) error {
-	if g.Version.String() != r.PostForm.Get("version") {
+// checkUnchanged fails if the user group that a form names has changed since the form was shown.
+func (h *userGroupHandlers) checkUnchanged(r *http.Request) error {
+	g, err := h.groups.Get(r.Context(), r.FormValue("name"))
+	if err == nil && g.Version.String() != r.PostForm.Get("version") {
 		return errChanged("the user group", remedyReopen)
 	}
-	return nil
+	return err
 }
 
-// change changes the user group that a form names, unless the console would lose its last administrator.
-func (h *userGroupHandlers) change(w http.ResponseWriter, r *http.Request, notice string, change func(*account.UserGroup)) error {
+// set changes one setting of the user group that a form names, and responds.
+func (h *userGroupHandlers) set(w http.ResponseWriter, r *http.Request, notice, setting string, value any) error {
 	name := r.FormValue("name")
-	err := h.groups.Change(r.Context(), name, func(g *account.UserGroup) error {
-		if err := checkUnchanged(r, g); err != nil {
-			return err
-		}
-		change(g)
-		return administrators(r, h.groups.Session).CheckUserGroup(r.Context(), name, g.Policies)
-	})
+	err := change{declare.UserGroups, name, declare.Settings{setting: value}}.save(r, h.groups.Session, func() error { return h.checkUnchanged(r) })
 	if err != nil {
 		return h.show(w, r, err)
 	}
@@ -120,7 +117,7 @@ func (h *userGroupHandlers) change(w http.ResponseWriter, r *http.Request, notic
 func (h *userGroupHandlers) setPolicies(w http.ResponseWriter, r *http.Request) error {
 	selected := r.PostForm["policy"]
 	notice := "Saved the policies of the user group " + r.FormValue("name") + ": " + listNames(selected) + "."
-	return h.change(w, r, notice, func(g *account.UserGroup) { g.Policies = selected })
+	return h.set(w, r, notice, "policies", selected)
 }
 
 // setDisabled returns the handler that disables or enables a user group.
@@ -140,7 +137,7 @@ func (h *userGroupHandlers) setDisabled(disabled bool) handler {
 		if ok, err := h.ui.confirmed(w, r, c); !ok {
 			return err
 		}
-		return h.change(w, r, done+" the user group "+name+".", func(g *account.UserGroup) { g.Disabled = disabled })
+		return h.set(w, r, done+" the user group "+name+".", "disabled", disabled)
 	}
 }
 
@@ -148,7 +145,11 @@ func (h *userGroupHandlers) setDisabled(disabled bool) handler {
 func (h *userGroupHandlers) setMember(joins bool) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		name, user := r.FormValue("name"), r.PostForm.Get("user")
-		err := changeAccess(r, account.Users{Session: h.groups.Session}, user, func(a *account.Access) { a.SetMember(name, joins) })
+		groups := declare.ListChange{Remove: []string{name}}
+		if joins {
+			groups = declare.ListChange{Add: []string{name}}
+		}
+		err := change{declare.Users, user, declare.Settings{"user_groups": groups}}.save(r, h.groups.Session, nil)
 		switch {
 		case err != nil && joins:
 			return h.show(w, r, inField("user", err))
@@ -162,22 +163,19 @@ func (h *userGroupHandlers) setMember(joins bool) handler {
 }
 
 func (h *userGroupHandlers) remove(w http.ResponseWriter, r *http.Request) error {
-	g, err := h.groups.Get(r.Context(), r.FormValue("name"))
-	if err != nil {
-		return err
-	}
-	if err := checkUnchanged(r, g); err != nil {
+	name := r.FormValue("name")
+	if err := h.checkUnchanged(r); err != nil {
 		return err
 	}
 	if ok, err := h.ui.confirmed(w, r, confirmation{
-		Title: "Remove the user group " + g.Name + "?", Button: "Remove user group", Cancel: userGroupURL(g.Name), Text: "Its policies are kept.",
+		Title: "Remove the user group " + name + "?", Button: "Remove user group", Cancel: userGroupURL(name), Text: "Its policies are kept.",
 	}); !ok {
 		return err
 	}
-	if err := h.groups.Remove(r.Context(), g.Name); err != nil {
+	if err := h.groups.Remove(r.Context(), name); err != nil {
 		return h.show(w, r, err)
 	}
-	return h.ui.redirect(w, r, "/users/groups", "Removed the user group "+g.Name+".")
+	return h.ui.redirect(w, r, "/users/groups", "Removed the user group "+name+".")
 }
 
 // userGroupChoices returns a checkbox for each user group, and for each selected name that has no user group.

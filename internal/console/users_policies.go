@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/s3proto/iam"
 )
 
@@ -92,12 +93,9 @@ func policyURL(name string) string { return link("/users/policy", "name", name) 
 
 func (h *identityPolicyHandlers) add(w http.ResponseWriter, r *http.Request) error {
 	name, text := r.PostForm.Get("name"), sentText(r.PostForm, "text")
-	err := inField("name", account.CheckPolicyName(name))
-	if err == nil {
-		_, err = h.policies.Add(r.Context(), name, []byte(text))
-	}
+	err := change{declare.Policies, name, declare.Settings{"document": text}}.create(r, h.policies.Session)
 	if err != nil {
-		return h.renderNew(w, r, name, policyEditor{Text: text, Err: inFieldIfTaken("name", err)})
+		return h.renderNew(w, r, name, policyEditor{Text: text, Err: err})
 	}
 	return h.ui.redirect(w, r, policyURL(name), "Added the policy "+name+".")
 }
@@ -125,16 +123,18 @@ func (h *identityPolicyHandlers) render(w http.ResponseWriter, r *http.Request, 
 	}{describePolicy(p, holders), e}}, refused)
 }
 
+// checkUnchanged fails if the policy that a form names has changed since the form was shown.
+func (h *identityPolicyHandlers) checkUnchanged(r *http.Request) error {
+	p, err := h.policies.Get(r.Context(), r.FormValue("name"))
+	if err != nil {
+		return err
+	}
+	return checkVersion(r.PostForm, "the policy", p.Version)
+}
+
 func (h *identityPolicyHandlers) save(w http.ResponseWriter, r *http.Request) error {
-	name := r.FormValue("name")
-	text := []byte(sentText(r.PostForm, "text"))
-	was, err := sentVersion(r.PostForm)
-	if err == nil {
-		err = administrators(r, h.policies.Session).CheckPolicy(r.Context(), name, text)
-	}
-	if err == nil {
-		_, err = h.policies.SetIf(r.Context(), name, text, was)
-	}
+	name, text := r.FormValue("name"), sentText(r.PostForm, "text")
+	err := change{declare.Policies, name, declare.Settings{"document": text}}.save(r, h.policies.Session, func() error { return h.checkUnchanged(r) })
 	if err != nil {
 		return h.render(w, r, err)
 	}
@@ -142,25 +142,18 @@ func (h *identityPolicyHandlers) save(w http.ResponseWriter, r *http.Request) er
 }
 
 func (h *identityPolicyHandlers) remove(w http.ResponseWriter, r *http.Request) error {
-	was, err := sentVersion(r.PostForm)
-	if err != nil {
+	name := r.FormValue("name")
+	if err := h.checkUnchanged(r); err != nil {
 		return err
 	}
-	p, err := h.policies.Get(r.Context(), r.FormValue("name"))
-	if err != nil {
-		return err
-	}
-	if p.Version != was {
-		return errChanged("the policy", remedyReopen)
-	}
-	c := confirmation{Title: "Remove the policy " + p.Name + "?", Text: "The policy's text cannot be restored.", Button: "Remove policy", Cancel: policyURL(p.Name)}
+	c := confirmation{Title: "Remove the policy " + name + "?", Text: "The policy's text cannot be restored.", Button: "Remove policy", Cancel: policyURL(name)}
 	if ok, err := h.ui.confirmed(w, r, c); !ok {
 		return err
 	}
-	if err := h.policies.Remove(r.Context(), p.Name); err != nil {
+	if err := h.policies.Remove(r.Context(), name); err != nil {
 		return err
 	}
-	return h.ui.redirect(w, r, "/users/policies", "Removed the policy "+p.Name+".")
+	return h.ui.redirect(w, r, "/users/policies", "Removed the policy "+name+".")
 }
 
 // policyChoice is a checkbox that attaches a policy.

@@ -1,16 +1,14 @@
 package console
 
 import (
-	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/identity/openid"
-	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/operate/declare"
 )
 
 // providerHandlers serves the pages that manage OpenID providers, their rules and their blocks. The pages never contact
@@ -57,21 +55,23 @@ func applyProviderForm(form url.Values, p *openid.Provider) {
 	}
 }
 
-// sentSecrets returns the changes of a provider's secrets. An empty field leaves the stored secret unchanged.
-func sentSecrets(form url.Values) (secrets openid.Secrets, err error) {
-	read := func(field string) *string {
-		text, remove := strings.TrimSpace(form.Get(field)), form.Has("remove-"+field)
-		if text != "" && remove {
-			err = invalidf("the form both replaces and removes a secret; clear the field or the checkbox")
-		}
-		if text == "" && !remove {
-			return nil
-		}
-		return &text
+// providerSettings returns the settings of a form. An empty field leaves a stored secret unchanged.
+func providerSettings(form url.Values) (declare.Settings, error) {
+	var p openid.Provider
+	applyProviderForm(form, &p)
+	s := declare.Settings{
+		"client_id": p.ClientID, "name_claim": p.NameClaim, "internal_url": p.InternalURL, "jwks": p.JWKS, "audiences": p.Audiences,
+		"allow_hosts": p.Hosts, "scopes": p.Scopes, "policy_claims": p.PolicyClaims, "user_info": p.UserInfo, "allow_http": p.AllowHTTP, "ca": p.CA,
 	}
-	secrets.ClientSecret = read("client-secret")
-	secrets.BearerToken = read("bearer-token")
-	return secrets, err
+	for field, setting := range map[string]string{"client-secret": "client_secret", "bearer-token": "bearer_token"} {
+		switch text, remove := strings.TrimSpace(form.Get(field)), form.Has("remove-"+field); {
+		case text != "" && remove:
+			return s, invalidf("the form both replaces and removes a secret; clear the field or the checkbox")
+		case text != "" || remove:
+			s[setting] = declare.Secret(text)
+		}
+	}
+	return s, nil
 }
 
 // providerPage is the data of the pages that add and edit a provider.
@@ -137,69 +137,66 @@ func (h *providerHandlers) render(w http.ResponseWriter, r *http.Request, refuse
 
 func providerURL(name string) string { return link("/users/provider", "name", name) }
 
-// checkIdentity validates the name and the issuer apart from the other settings, so that an error can mark its field.
-func checkIdentity(p *openid.Provider) error {
-	alone := openid.Provider{Name: p.Name, Issuer: p.Issuer, AllowHTTP: p.AllowHTTP, ClientID: "any"}
-	return inField("issuer", cmp.Or(inField("name", openid.CheckName(p.Name)), alone.Validate()))
-}
-
 func (h *providerHandlers) add(w http.ResponseWriter, r *http.Request) error {
-	p := openid.Provider{Name: r.PostForm.Get("name"), Issuer: strings.TrimSpace(r.PostForm.Get("issuer"))}
-	applyProviderForm(r.PostForm, &p)
-	secrets, err := sentSecrets(r.PostForm)
+	name := r.PostForm.Get("name")
+	s, err := providerSettings(r.PostForm)
 	if err == nil {
-		err = checkIdentity(&p)
-	}
-	if err == nil {
-		err = inFieldIfTaken("name", h.providers.Add(r.Context(), p, secrets))
+		s["issuer"] = strings.TrimSpace(r.PostForm.Get("issuer"))
+		err = change{declare.Providers, name, s}.create(r, h.users.Session)
 	}
 	if err != nil {
 		return h.renderNew(w, r, err)
 	}
-	return h.ui.redirect(w, r, providerURL(p.Name), "Added the provider "+p.Name+".")
+	return h.ui.redirect(w, r, providerURL(name), "Added the provider "+name+".")
+}
+
+// checkVersion fails unless the provider that a request names still has the version that a form holds.
+func (h *providerHandlers) checkVersion(r *http.Request, form url.Values) error {
+	p, err := h.providers.Get(r.Context(), r.FormValue("name"))
+	if err != nil {
+		return err
+	}
+	return checkVersion(form, "the provider", p.Version)
 }
 
 // update changes the provider that a request names, and responds. The argument done is the start of the notice, such as
 // "Saved the settings of".
-func (h *providerHandlers) update(w http.ResponseWriter, r *http.Request, secrets openid.Secrets, done string, change func(*openid.Provider) error) error {
+func (h *providerHandlers) update(w http.ResponseWriter, r *http.Request, done string, s declare.Settings, unchanged func() error) error {
 	name := r.FormValue("name")
-	err := h.providers.Update(r.Context(), name, secrets, func(p *openid.Provider) error {
-		if err := change(p); err != nil {
-			return err
-		}
-		return administrators(r, h.users.Session).CheckProvider(r.Context(), name, p)
-	})
-	if err != nil {
+	if err := (change{declare.Providers, name, s}).save(r, h.users.Session, unchanged); err != nil {
 		return h.render(w, r, err)
 	}
 	return h.ui.redirect(w, r, providerURL(name), done+" the provider "+name+".")
 }
 
 func (h *providerHandlers) save(w http.ResponseWriter, r *http.Request) error {
-	was, err := sentVersion(r.PostForm)
-	if err != nil {
-		return err
-	}
-	secrets, err := sentSecrets(r.PostForm)
+	s, err := providerSettings(r.PostForm)
 	if err != nil {
 		return h.render(w, r, err)
 	}
-	return h.update(w, r, secrets, "Saved the settings of", func(p *openid.Provider) error {
-		if p.Version != was {
-			return errChanged("the provider", remedyReopen)
-		}
-		applyProviderForm(r.PostForm, p)
-		return nil
-	})
+	return h.update(w, r, "Saved the settings of", s, func() error { return h.checkVersion(r, r.PostForm) })
+}
+
+// setRules replaces the rules of a provider that has just been read.
+func (h *providerHandlers) setRules(w http.ResponseWriter, r *http.Request, done string, p *openid.Provider) error {
+	var rules []declare.Settings
+	for _, rule := range p.Rules {
+		rules = append(rules, declare.Settings{"role": rule.Role, "claims": conditionsOf(rule)})
+	}
+	read := url.Values{"version": {versionField(p.Version)}}
+	return h.update(w, r, done, declare.Settings{"rules": rules}, func() error { return h.checkVersion(r, read) })
+}
+
+func conditionsOf(rule openid.Rule) (all []string) {
+	for _, m := range rule.Claims {
+		all = append(all, m.String())
+	}
+	return all
 }
 
 // providerRuleText returns a rule in the form "ROLE if CLAIM=VALUE and CLAIM=VALUE".
 func providerRuleText(rule openid.Rule) string {
-	var conditions []string
-	for _, m := range rule.Claims {
-		conditions = append(conditions, m.String())
-	}
-	return rule.Role + " if " + strings.Join(conditions, " and ")
+	return rule.Role + " if " + strings.Join(conditionsOf(rule), " and ")
 }
 
 // addRule needs no version, because it changes only one element of the current list. The same holds for the other
@@ -216,12 +213,14 @@ func (h *providerHandlers) addRule(w http.ResponseWriter, r *http.Request) error
 	if _, err := h.roles.Get(r.Context(), rule.Role); err != nil {
 		return h.render(w, r, err)
 	}
-	return h.update(w, r, openid.Secrets{}, "Added the rule ("+providerRuleText(rule)+") to", func(p *openid.Provider) error {
-		if !slices.ContainsFunc(p.Rules, rule.Equal) {
-			p.Rules = append(p.Rules, rule)
-		}
-		return nil
-	})
+	p, err := h.providers.Get(r.Context(), r.FormValue("name"))
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(p.Rules, rule.Equal) {
+		p.Rules = append(p.Rules, rule)
+	}
+	return h.setRules(w, r, "Added the rule ("+providerRuleText(rule)+") to", p)
 }
 
 func (h *providerHandlers) removeRule(w http.ResponseWriter, r *http.Request) error {
@@ -229,8 +228,7 @@ func (h *providerHandlers) removeRule(w http.ResponseWriter, r *http.Request) er
 	if err != nil {
 		return err
 	}
-	selected := func(rule openid.Rule) bool { return rule.ID == r.PostForm.Get("rule") }
-	i := slices.IndexFunc(p.Rules, selected)
+	i := slices.IndexFunc(p.Rules, func(rule openid.Rule) bool { return rule.ID == r.PostForm.Get("rule") })
 	if i < 0 {
 		return errChanged("the rules", remedyReopen)
 	}
@@ -241,21 +239,13 @@ func (h *providerHandlers) removeRule(w http.ResponseWriter, r *http.Request) er
 	}); !ok {
 		return err
 	}
-	return h.update(w, r, openid.Secrets{}, "Removed the rule ("+rule+") from", func(p *openid.Provider) error {
-		p.Rules = slices.DeleteFunc(p.Rules, selected)
-		return nil
-	})
+	p.Rules = slices.Delete(p.Rules, i, i+1)
+	return h.setRules(w, r, "Removed the rule ("+rule+") from", p)
 }
 
 func (h *providerHandlers) block(w http.ResponseWriter, r *http.Request) error {
 	subject := strings.TrimSpace(r.PostForm.Get("subject"))
-	if account.IsPerson(strings.TrimPrefix(subject, string(rights.Client("")))) {
-		return h.render(w, r, invalidf("%q is Foci's ID for a person, so it would block nobody; use the subject that the audit log shows", foci.Clip(subject)))
-	}
-	return h.update(w, r, openid.Secrets{}, "Blocked "+subject+" at", func(p *openid.Provider) error {
-		p.Blocked = slices.Compact(slices.Sorted(slices.Values(append(p.Blocked, subject))))
-		return nil
-	})
+	return h.update(w, r, "Blocked "+subject+" at", declare.Settings{"blocked": declare.ListChange{Add: []string{subject}}}, nil)
 }
 
 func (h *providerHandlers) unblock(w http.ResponseWriter, r *http.Request) error {
@@ -267,42 +257,28 @@ func (h *providerHandlers) unblock(w http.ResponseWriter, r *http.Request) error
 	if ok, err := h.ui.confirmed(w, r, c); !ok {
 		return err
 	}
-	return h.update(w, r, openid.Secrets{}, "Unblocked "+subject+" at", func(p *openid.Provider) error {
-		i := slices.Index(p.Blocked, subject)
-		if i < 0 {
-			return errChanged("the blocks", remedyReopen)
-		}
-		p.Blocked = slices.Delete(p.Blocked, i, i+1)
-		return nil
-	})
+	return h.update(w, r, "Unblocked "+subject+" at", declare.Settings{"blocked": declare.ListChange{Remove: []string{subject}}}, nil)
 }
 
 func (h *providerHandlers) remove(w http.ResponseWriter, r *http.Request) error {
-	was, err := sentVersion(r.PostForm)
-	if err != nil {
+	name := r.FormValue("name")
+	if err := h.checkVersion(r, r.PostForm); err != nil {
 		return err
-	}
-	p, err := h.providers.Get(r.Context(), r.FormValue("name"))
-	if err != nil {
-		return err
-	}
-	if p.Version != was {
-		return errChanged("the provider", remedyReopen)
 	}
 	if ok, err := h.ui.confirmed(w, r, confirmation{
-		Title: "Remove the provider " + p.Name + "?", Button: "Remove provider", Type: p.Name, Cancel: providerURL(p.Name),
+		Title: "Remove the provider " + name + "?", Button: "Remove provider", Type: name, Cancel: providerURL(name),
 		Text: "The provider's rules and secrets are deleted. The sessions, logins and keys of its people stop working within two seconds, and cannot be restored.",
 	}); !ok {
 		return err
 	}
-	if err := administrators(r, h.users.Session).CheckProvider(r.Context(), p.Name, nil); err != nil {
+	if err := administrators(r, h.users.Session).CheckProvider(r.Context(), name, nil); err != nil {
 		return err
 	}
-	if err := h.providers.Remove(r.Context(), p.Name); err != nil {
+	if err := h.providers.Remove(r.Context(), name); err != nil {
 		return err
 	}
-	notice := "Removed the provider " + p.Name + "."
-	if err := h.users.RemoveKeysOfProvider(r.Context(), p.Name); err != nil {
+	notice := "Removed the provider " + name + "."
+	if err := h.users.RemoveKeysOfProvider(r.Context(), name); err != nil {
 		notice += " The keys of its people are invalid, but lists may still show them."
 	}
 	return h.ui.redirect(w, r, "/users/providers", notice)

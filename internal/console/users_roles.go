@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/identity/openid"
+	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -68,22 +68,13 @@ func readRoleForm(r *http.Request) roleForm {
 	}
 }
 
-// apply validates the fields, and copies them to a role.
-func (f *roleForm) apply(r *account.Role) error {
+// change returns the request for the form's fields.
+func (f *roleForm) change() (change, error) {
 	allowed, err := f.Rights.parse()
-	if err != nil {
-		return err
-	}
-	r.Rights, r.Policies, r.Users = allowed.String(), f.Policies, splitNames(f.Users)
-	r.MaxDuration, err = display.ParseDuration(f.MaxDuration)
-	if err != nil || r.MaxDuration <= 0 {
-		return inField("max-duration", invalidf("maximum duration %.80q: want a duration from 15m to 90d", f.MaxDuration))
-	}
-	r.MaxKeyDuration = 0
-	if f.MaxKeyDuration != "" {
-		r.MaxKeyDuration, err = display.ParseDuration(f.MaxKeyDuration)
-	}
-	return inField("max-key-duration", err)
+	return change{declare.Roles, f.Name, declare.Settings{
+		"rights": allowed.String(), "policies": f.Policies, "users": splitNames(f.Users),
+		"max_duration": f.MaxDuration, "max_key_duration": cmp.Or(f.MaxKeyDuration, "0s"),
+	}}, err
 }
 
 func (h *roleHandlers) list(w http.ResponseWriter, r *http.Request) error {
@@ -164,57 +155,53 @@ func roleURL(name string) string { return link("/users/role", "name", name) }
 
 func (h *roleHandlers) add(w http.ResponseWriter, r *http.Request) error {
 	f := readRoleForm(r)
-	role := account.Role{Name: f.Name}
-	err := cmp.Or(inField("name", account.CheckRoleName(f.Name)), f.apply(&role))
-	add := h.roles.Add
-	if takesOver(r, f.Name) {
-		add = h.roles.TakeOver
-	}
+	c, err := f.change()
 	if err == nil {
-		err = add(r.Context(), role)
+		err = c.create(r, h.roles.Session)
 	}
 	if err != nil {
-		return h.render(w, r, &rolePage{roleForm: f, New: true, Err: inFieldIfTaken("name", err), WasRemoved: errors.Is(err, account.ErrRemovedName)})
+		return h.render(w, r, &rolePage{roleForm: f, New: true, Err: err, WasRemoved: errors.Is(err, account.ErrRemovedName)})
 	}
 	return h.ui.redirect(w, r, roleURL(f.Name), "Added the role "+f.Name+".")
 }
 
 func (h *roleHandlers) save(w http.ResponseWriter, r *http.Request) error {
 	f := readRoleForm(r)
-	err := h.roles.Update(r.Context(), f.Name, func(role *account.Role) error {
-		if roleState(role) != f.Version {
-			return errChanged("the role", remedyReopen)
-		}
-		if err := f.apply(role); err != nil {
-			return err
-		}
-		return administrators(r, h.roles.Session).CheckRole(r.Context(), f.Name, role)
-	})
+	c, err := f.change()
+	if err == nil {
+		err = c.save(r, h.roles.Session, func() error { return h.checkUnchanged(r) })
+	}
 	if err != nil {
 		return h.render(w, r, &rolePage{roleForm: f, Err: err})
 	}
 	return h.ui.redirect(w, r, roleURL(f.Name), "Saved the role "+f.Name+".")
 }
 
-func (h *roleHandlers) remove(w http.ResponseWriter, r *http.Request) error {
+// checkUnchanged fails if the role that a form names has changed since the form was shown.
+func (h *roleHandlers) checkUnchanged(r *http.Request) error {
 	role, err := h.roles.Inspect(r.Context(), r.FormValue("name"))
-	if err != nil {
-		return err
-	}
-	if roleState(role) != r.PostForm.Get("version") {
+	if err == nil && roleState(role) != r.PostForm.Get("version") {
 		return errChanged("the role", remedyReopen)
 	}
+	return err
+}
+
+func (h *roleHandlers) remove(w http.ResponseWriter, r *http.Request) error {
+	name := r.FormValue("name")
+	if err := h.checkUnchanged(r); err != nil {
+		return err
+	}
 	if ok, err := h.ui.confirmed(w, r, confirmation{
-		Title: "Remove the role " + role.Name + "?", Button: "Remove role", Cancel: roleURL(role.Name),
+		Title: "Remove the role " + name + "?", Button: "Remove role", Cancel: roleURL(name),
 		Text: "Sessions, logins and keys lose the role within two seconds. The providers keep their rules.",
 	}); !ok {
 		return err
 	}
-	if err := administrators(r, h.roles.Session).CheckRole(r.Context(), role.Name, nil); err != nil {
+	if err := administrators(r, h.roles.Session).CheckRole(r.Context(), name, nil); err != nil {
 		return err
 	}
-	if err := h.roles.Remove(r.Context(), role.Name); err != nil {
+	if err := h.roles.Remove(r.Context(), name); err != nil {
 		return err
 	}
-	return h.ui.redirect(w, r, "/users/roles", "Removed the role "+role.Name+".")
+	return h.ui.redirect(w, r, "/users/roles", "Removed the role "+name+".")
 }

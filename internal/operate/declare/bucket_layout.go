@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"net/url"
 	"slices"
 	"time"
@@ -332,4 +333,26 @@ func (b *bucketChange) planQuota(context.Context) error {
 		b.set(preparing, client.BucketSettings{Quota: &client.Quota{Bytes: int64(q.Bytes), Objects: q.Objects}})
 	}
 	return b.p.planLimit(b.entry, throttle.Bucket, b.old.Limit, b.next.Limit)
+}
+
+// SettingsOf returns the settings of a request that makes a change to a bucket.
+func SettingsOf(change client.BucketSettings) Settings {
+	s, quota := Settings{}, Settings{}
+	if change.Versioning != client.VersioningOff {
+		s["versioning"] = change.Versioning
+	}
+	if change.Compression != "" {
+		s["compress"] = string(change.Compression)
+	}
+	if e := change.Encryption; e != nil {
+		s["encryption"] = e.Key
+	}
+	if l := change.ObjectLock; l != nil {
+		s["object_lock"], s["default_retention"] = true, bucketadmin.RetentionText(l)
+	}
+	if q := change.Quota; q != nil {
+		s["quota"], quota["bytes"], quota["objects"] = quota, q.Bytes, q.Objects
+		maps.DeleteFunc(quota, func(_ string, limit any) bool { return limit == int64(client.KeepLimit) })
+	}
+	return s
 }

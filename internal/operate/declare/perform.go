@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/identity/account"
 )
 
 // Settings holds the settings of a request by their names in a declaration. A value is a string, a bool, an integer,
@@ -33,6 +34,11 @@ type Call struct {
 	// Confirm is called before an edit with risks is made, unless the options accept all risks. It accepts the risks by
 	// returning nil. If Confirm is nil, such an edit fails with PreconditionFailed.
 	Confirm func(Edit) error
+	// Check, unless it is nil, can refuse a valid request. It runs again if another client changes the resource before the
+	// request writes, so it can compare the resource with an earlier state.
+	Check func() error
+	// Administrators, unless it is nil, refuses a change that would leave the console without an administrator.
+	Administrators *account.Administrators
 }
 
 // Perform builds a request and executes it. It returns the edit, which is empty if nothing differs. The edit of a
@@ -73,6 +79,16 @@ func (s *performer) CheckVersion(version string) error {
 func (s *performer) Run(ctx context.Context, p *Plan) error {
 	if len(p.Edits) > 0 {
 		s.edit = p.Edits[0]
+	}
+	if s.Check != nil {
+		if err := s.Check(); err != nil {
+			return err
+		}
+	}
+	if s.Administrators != nil && s.edit.Action == Change {
+		if err := p.keepsAdministrator(ctx, s.Administrators, id{s.edit.Kind, s.edit.Name}); err != nil {
+			return err
+		}
 	}
 	if s.DryRun {
 		return nil

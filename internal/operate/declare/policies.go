@@ -193,7 +193,7 @@ func (p *Plan) failInDocument(e *entry, setting string, problem iam.Problem) err
 	lines := strings.Split(n.Value, "\n")
 	inFile := n.Line + problem.Line
 	if n.Style&yaml.LiteralStyle == 0 || problem.Line > len(lines) || inFile > len(e.file.lines) {
-		return e.refuse(setting, "within the policy, %v", problem)
+		return e.refuse(setting, "within the policy, %w", problem)
 	}
 	indent := len(e.file.lines[inFile-1]) - len(lines[problem.Line-1])
 	return e.file.at(&yaml.Node{Line: inFile, Column: indent + problem.Column}, invalid("%v: %s", e.id, problem.Msg))
