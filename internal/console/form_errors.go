@@ -55,21 +55,6 @@ func inSettingField(fields map[string]string, err error) error {
 	return refused.Err
 }
 
-// flagFields maps command-line flags to form fields, because errors from shared code may mention those flags.
-var flagFields = map[string]struct{ name, label string }{
-	"allow-http":    {"allow-http", "the checkbox for HTTP"},
-	"audience":      {"audiences", "an audience"},
-	"bearer-token":  {"bearer-token", "the bearer token"},
-	"ca":            {"ca", "the CA certificate"},
-	"client-id":     {"client-id", "a client ID"},
-	"client-secret": {"client-secret", "the client secret"},
-	"erasure":       {"erasure", "the code"},
-	"plain":         {"plain", "the checkbox for backups without encryption"},
-	"policy-claim":  {"policy-claims", "the claim"},
-	"scope":         {"scopes", "scopes"},
-	"user-info":     {"user-info", "user info"},
-}
-
 // formError is the reason why a form was refused, described for the viewer.
 type formError struct {
 	Field string // Field names the field to correct. It is empty if the error concerns no single field.
@@ -81,12 +66,9 @@ func (v *viewer) formError(err error) formError {
 	if err == nil {
 		return f
 	}
+	f.Field, f.Text = strings.ReplaceAll(foci.FieldOf(err), "_", "-"), v.errorText(err)
 	if e, ok := errors.AsType[*fieldError](err); ok {
 		f.Field = e.field
 	}
-	f.Text = declare.WithoutFlags(v.errorText(err), func(flag string) string {
-		f.Field = cmp.Or(f.Field, flagFields[flag].name)
-		return cmp.Or(flagFields[flag].label, strings.ReplaceAll(flag, "-", " "))
-	})
 	return f
 }

@@ -16,9 +16,8 @@ import (
 )
 
 const (
-	destinationsPath   = "/jobs/destinations"
-	destinationPath    = "/jobs/destination"
-	destinationSection = "destinations"
+	destinationsPath = "/jobs/destinations"
+	destinationPath  = "/jobs/destination"
 )
 
 // destinationHandlers lists, corrects and removes destinations. Like [jobSetupHandlers], it accepts only literal secrets.

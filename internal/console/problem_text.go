@@ -3,14 +3,12 @@ package console
 import (
 	"errors"
 	"net/http"
-	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
-
-// commandRemedy matches the remedy of a [foci.Error] if that remedy names a command or a flag.
-var commandRemedy = regexp.MustCompile(` \([^()]*(\bfoci [a-z]| --[a-z])[^()]*\)`)
 
 // ErrorForUser returns the text of an error for a person who does not operate the cluster. The text names no node,
 // group, internal version or command.
@@ -38,7 +36,7 @@ func ErrorForUser(err error) string {
 	case status == http.StatusInternalServerError, namesReplicas:
 		return "the storage could not complete the request; ask an administrator if this happens again"
 	}
-	return commandRemedy.ReplaceAllString(err.Error(), "")
+	return foci.WithoutCommand(err)
 }
 
 // errorText returns the text of an error for the viewer.
@@ -46,8 +44,17 @@ func (v *viewer) errorText(err error) string {
 	if v.restricted() {
 		return ErrorForUser(err)
 	}
+	if !needsCommandLine(foci.CommandOf(err)) {
+		err = &foci.Error{Kind: foci.KindOf(err), Msg: foci.WithoutCommand(err), Err: foci.Cause(err)}
+	}
 	if v.peer != nil {
 		return v.peer.Layout().ErrorText(err)
 	}
 	return err.Error()
+}
+
+// needsCommandLine reports whether the console has no page that performs a remedy's command.
+func needsCommandLine(command string) bool {
+	only := []string{"foci layout groups", "foci layout history", "foci fs export", "foci jobs resume", "foci recovery-key"}
+	return slices.ContainsFunc(only, func(prefix string) bool { return strings.HasPrefix(command, prefix) })
 }

@@ -152,7 +152,7 @@ func (h *userHandlers) warnings(ctx context.Context, row *userRow, rightsText st
 	if err != nil {
 		return nil, err
 	}
-	return accessWarnings(ctx, h.policies, row.Name, rightsText, append(inherited, row.Policies...))
+	return h.policies.Warnings(ctx, row.Name, rightsText, append(inherited, row.Policies...))
 }
 
 // revealKey ends an action that has created a key. A person sees the key in the action's response, because another

@@ -179,15 +179,6 @@ func policyChoices(ctx context.Context, policies account.Policies, selected []st
 	return choices, err
 }
 
-// accessWarnings is like [account.Policies.Warnings], but omits the flags of commands.
-func accessWarnings(ctx context.Context, policies account.Policies, user, rights string, names []string) ([]string, error) {
-	warnings, err := policies.Warnings(ctx, user, rights, names)
-	for i := range warnings {
-		warnings[i] = strings.TrimSuffix(warnings[i], ` with --rights ""`)
-	}
-	return warnings, err
-}
-
 // listNames lists names for a notice.
 func listNames(names []string) string {
 	if len(names) == 0 {

@@ -145,7 +145,7 @@ func (h *roleHandlers) show(w http.ResponseWriter, r *http.Request) error {
 	if page.roleForm, err = roleFormOf(role); err != nil {
 		return err
 	}
-	if page.Warnings, err = accessWarnings(r.Context(), h.policies, "", role.Rights, role.Policies); err != nil {
+	if page.Warnings, err = h.policies.Warnings(r.Context(), "", role.Rights, role.Policies); err != nil {
 		return err
 	}
 	return h.render(w, r, &page)

@@ -181,7 +181,7 @@ func TestRequestsSurviveRecordsWithoutAQuorum(t *testing.T) {
 		o.check(account.UserGroups{Session: o.s.s}.Add(ctx, account.UserGroup{Name: group, Policies: []string{name}}))
 		member := o.addUser(o.name("member", reserved.Users, reserved.AccessKeys), "*=rw")
 		users := account.Users{Session: o.s.s}
-		o.check(users.Change(ctx, member.pair.AccessKey, func(a *account.Access) { a.SetMember(group, true) }))
+		o.check(users.Change(ctx, member.pair.AccessKey, func(a *account.Access) { a.Groups = append(a.Groups, group) }))
 		chosen, err := users.AddKey(ctx, member.pair.AccessKey, account.KeySpec{Name: "app", AccessKey: group}, account.NewSecret())
 		o.check(err)
 		removed := o.addUser(o.name("removed", reserved.Users), "*=rw")

@@ -19,7 +19,7 @@ func TestRestoredUserGroupsWaitForTheConfirmation(t *testing.T) {
 		must(t, err)
 		join := func(group string, user account.Pair) account.Pair {
 			must(t, account.UserGroups{Session: old.session}.Add(ctx, account.UserGroup{Name: group, Policies: []string{"read-only", "hide"}}))
-			must(t, account.Users{Session: old.session}.Change(ctx, user.AccessKey, func(a *account.Access) { a.SetMember(group, true) }))
+			must(t, account.Users{Session: old.session}.Change(ctx, user.AccessKey, func(a *account.Access) { a.Groups = append(a.Groups, group) }))
 			return user
 		}
 		erin, bob, cat := join("staff", old.addUser("erin@acme.example", "")), join("former", old.addUser("bob", "")), join("bound", old.addUser("cat", "*=r"))

@@ -236,19 +236,6 @@ func TestConcurrentConditionalChanges(t *testing.T) {
 	})
 }
 
-func TestWithoutFlags(t *testing.T) {
-	for message, want := range map[string]string{
-		"no TLS (use https, or accept the risk with --allow-http)":       "no TLS (use https, or accept the risk with allow_http)",
-		"no token (pass the token with --bearer-token FILE)":             "no token (pass the token with bearer_token)",
-		"a--b has versions (list them with foci ls --versions)":          "a--b has versions",
-		"the data moves; follow the move with foci layout groups --wait": "the data moves",
-	} {
-		if got := withoutFlags(message); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}
-
 // FuzzBody checks that a body is either refused as invalid, or parsed to the same value that encoding/json returns.
 func FuzzBody(f *testing.F) {
 	for _, s := range samples("http://127.0.0.1") {

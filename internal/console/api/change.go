@@ -156,7 +156,7 @@ func newPreview(action string) *preview {
 	return &preview{action, []declare.Difference{}, []string{}, []string{}}
 }
 
-func (p *preview) warn(message string) { p.Warnings = append(p.Warnings, withoutFlags(message)) }
+func (p *preview) warn(message string) { p.Warnings = append(p.Warnings, message) }
 
 // consent fails if the change has risks that the request does not accept.
 func (c *call) consent(p *preview) error {

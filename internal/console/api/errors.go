@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/operate/declare"
@@ -53,10 +52,10 @@ func fail(w http.ResponseWriter, err error) {
 	if known, ok := errors.AsType[*problem](err); ok {
 		p = *known
 	} else {
-		p.status, p.Message = statusOf(err), withoutFlags(err.Error())
+		p.status, p.Message, p.Field = statusOf(err), foci.WithoutCommand(err), foci.FieldOf(err)
 	}
 	if f, ok := errors.AsType[*declare.FieldError](err); ok {
-		p.Field = f.Field
+		p.Field = cmp.Or(f.Field, p.Field)
 	}
 	p.Code = cmp.Or(p.Code, codes[p.status], "internal")
 	write(w, p.status, failure{p})
@@ -88,15 +87,4 @@ func statusOf(err error) int {
 		return http.StatusInternalServerError
 	}
 	return http.StatusServiceUnavailable
-}
-
-// renamedFlags maps a command-line flag to its API field, if their names differ.
-var renamedFlags = map[string]string{"audience": "audiences", "scope": "scopes", "policy_claim": "policy_claims", "allow_user": "allow_users", "allow_bucket": "allow_buckets"}
-
-// withoutFlags replaces each flag in a message with the name of the matching API field.
-func withoutFlags(message string) string {
-	return declare.WithoutFlags(message, func(flag string) string {
-		name := strings.ReplaceAll(flag, "-", "_")
-		return cmp.Or(renamedFlags[name], name)
-	})
 }

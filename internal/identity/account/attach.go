@@ -149,7 +149,7 @@ func (s Policies) Warnings(ctx context.Context, user, rightsText string, names [
 		warnings = append(warnings, "a policy has a Deny, so the admin right has no effect while that policy is attached")
 	}
 	if c.Policies.HasAllow() && exceeds(has, user, c.Policies) {
-		warnings = append(warnings, fmt.Sprintf(`the rights %q are wider than the policies, and still apply; remove them with --rights ""`, rightsText))
+		warnings = append(warnings, fmt.Sprintf("the rights %q are wider than the policies, and still apply until you make the rights empty", rightsText))
 	}
 	return warnings, nil
 }

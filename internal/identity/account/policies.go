@@ -133,20 +133,15 @@ func (s Policies) Add(ctx context.Context, name string, text []byte) ([]iam.Prob
 	if !iam.LoadIdentityPolicy(text, nil).HasDeny() {
 		s.Session = peer.With(s.Session, peer.Options{Ordinary: true})
 	}
-	return s.store(ctx, name, text, false, nil)
+	return s.store(ctx, name, text, false)
 }
 
 // Set replaces the text of a policy, and returns its warnings. It fails with NotFound if the policy does not exist.
 func (s Policies) Set(ctx context.Context, name string, text []byte) ([]iam.Problem, error) {
-	return s.store(ctx, name, text, true, nil)
+	return s.store(ctx, name, text, true)
 }
 
-// SetIf is like [Policies.Set], but fails with PreconditionFailed unless the policy has the given version.
-func (s Policies) SetIf(ctx context.Context, name string, text []byte, was foci.Version) ([]iam.Problem, error) {
-	return s.store(ctx, name, text, true, &was)
-}
-
-func (s Policies) store(ctx context.Context, name string, text []byte, replace bool, was *foci.Version) ([]iam.Problem, error) {
+func (s Policies) store(ctx context.Context, name string, text []byte, replace bool) ([]iam.Problem, error) {
 	warnings, err := CheckPolicy(name, text)
 	if err != nil {
 		return nil, err
@@ -159,8 +154,6 @@ func (s Policies) store(ctx context.Context, name string, text []byte, replace b
 			return table.Keep, errNoPolicy(name)
 		case !replace && !version.IsZero():
 			return table.Keep, policyError(name, foci.PreconditionFailed, "the policy already exists", "change it", "foci policy set")
-		case was != nil && *was != version:
-			return table.Keep, policyError(name, foci.PreconditionFailed, "the policy was changed by another request", "read the policy, and try again")
 		}
 		record.setText(text)
 		record.Import.noteChange()

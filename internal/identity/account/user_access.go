@@ -16,14 +16,6 @@ type Access struct {
 	Disabled bool
 }
 
-// SetMember adds the user to a user group, or takes the user out.
-func (a *Access) SetMember(group string, isMember bool) {
-	a.Groups = slices.DeleteFunc(a.Groups, func(name string) bool { return name == group })
-	if isMember {
-		a.Groups = append(a.Groups, group)
-	}
-}
-
 // access returns a copy of the user's settings.
 func (user *User) access() (Access, error) {
 	r, err := rights.Parse(user.Rights)
