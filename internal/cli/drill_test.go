@@ -65,7 +65,7 @@ func TestOperatorsDrill(t *testing.T) {
 	down.Kill()
 
 	want := map[doctor.Kind]string{
-		doctor.Silent: "n1", doctor.Disk: "n2", doctor.Certificate: "n2", doctor.Clock: "n3",
+		doctor.Silent: "n1", doctor.FailedDisk: "n2", doctor.Certificate: "n2", doctor.Clock: "n3",
 	}
 	clitest.Until(t, "foci doctor finds it", func() error {
 		if found := d.found(t); !maps.Equal(found, want) {

@@ -154,7 +154,7 @@ func (b bucketTest) invalidSettings(t *testing.T) {
 	form := bucketValues(untouchedForm(t, b.admin.get(t, path)), "quota-objects", "777", "typed", "strict")
 	for cause, pairs := range map[string][]string{
 		"want a number of bytes": {"quota-bytes", bucketMarkup}, "1 000": {"quota-bytes", "1 000"}, "versioning cannot be turned off": {"versioning", ""},
-		"cannot be suspended": {"versioning", "suspended"}, "lock cannot be turned off": {"lock", ""}, "at most 36500d": {"period", "36501"},
+		"object lock needs versioning": {"versioning", "suspended"}, "lock cannot be turned off": {"lock", ""}, "at most 36500d": {"period", "36501"},
 		"absent": {"encryption", "absent"},
 	} {
 		r := b.admin.confirm(t, path, bucketValues(form, pairs...))

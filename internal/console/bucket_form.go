@@ -194,20 +194,27 @@ func (f *bucketForm) change(b *client.Bucket) (s client.BucketSettings) {
 	if edited("encryption") {
 		s.Encryption = &client.Encryption{Key: f.Get("encryption")}
 	}
-	lock := bucketadmin.LockChange{Enable: f.checked("lock") && b.ObjectLock == nil}
+	if f.checked("lock") && b.ObjectLock == nil {
+		s.ObjectLock = new(client.BucketLock)
+	}
 	switch {
 	case b.ObjectLock != nil && !f.checked("lock"):
 		f.refuse("lock", invalidf("object lock cannot be turned off; to stop locking new versions, set the default retention to None"))
 	case f.Get("mode") != "" && (edited("mode") || edited("period") || edited("unit")):
 		var err error
-		lock.Retention, err = bucketadmin.ParseRetention(f.Get("mode") + ":" + strings.TrimSpace(f.Get("period")) + f.Get("unit"))
+		s.ObjectLock, err = bucketadmin.ParseRetention(f.Get("mode") + ":" + strings.TrimSpace(f.Get("period")) + f.Get("unit"))
 		f.refuse("period", err)
 	case edited("mode"):
-		lock.Retention = new(client.BucketLock)
+		s.ObjectLock = new(client.BucketLock)
 	case edited("period") && f.Get("period") != "":
 		f.refuse("period", invalidf("a period needs a retention mode; choose a mode, or clear the period"))
 	}
-	f.refuse("lock", lock.AddTo(&s, b.ObjectLock))
+	if s.ObjectLock != nil {
+		s.Versioning = cmp.Or(s.Versioning, client.VersioningEnabled)
+		if !f.checked("lock") {
+			f.refuse("lock", bucketadmin.ErrNoLock)
+		}
+	}
 	if s.Versioning == b.Versioning {
 		s.Versioning = client.VersioningOff
 	}

@@ -30,9 +30,9 @@ func (o *overview) LacksBackup() bool {
 }
 
 // Disks returns the disks of a single server, sorted by path. It returns nil for a cluster of several nodes.
-func (o *overview) Disks() []doctor.MachineDisk {
+func (o *overview) Disks() []doctor.Disk {
 	if s := o.Summary; s.IsOneServer() && s.Nodes.Up == 1 && len(s.Machines) == 1 {
-		return slices.SortedStableFunc(slices.Values(s.Machines[0].Disks), func(a, b doctor.MachineDisk) int { return strings.Compare(a.Dir, b.Dir) })
+		return slices.SortedStableFunc(slices.Values(s.Machines[0].Disks), func(a, b doctor.Disk) int { return strings.Compare(a.Dir, b.Dir) })
 	}
 	return nil
 }

@@ -250,12 +250,12 @@ func TestErrorForUser(t *testing.T) {
 		return foci.Replicas{{Group: 2, Node: foci.NodeID{1}, Name: "rack7", Err: err}}
 	}
 	for want, err := range map[string]error{
-		"the storage is not available at the moment": &foci.Error{Kind: foci.NoQuorum, Msg: "1 of 3 groups", Fix: "run foci node ls", Err: replicas(errors.New("down"))},
-		"the storage did not confirm the change":     &foci.Error{Kind: foci.OutcomeUnknown, Err: replicas(errors.New("down"))},
-		"the bucket's quota is exceeded":             &foci.Error{Kind: foci.TooLarge, Err: replicas(foci.ErrQuotaExceeded)},
-		"bucket a: there is no such bucket":          &foci.Error{Kind: foci.NotFound, Where: "bucket a", Msg: "there is no such bucket", Fix: "run foci bucket ls to list the buckets"},
-		"the name is taken (choose another name)":    &foci.Error{Kind: foci.Invalid, Msg: "the name is taken", Fix: "choose another name"},
-		"wait 60 seconds":                            foci.Errorf(foci.Busy, "wait 60 seconds"),
+		"the storage is not available at the moment":           &foci.Error{Kind: foci.NoQuorum, Msg: "1 of 3 groups", Fix: "run foci node ls", Err: replicas(errors.New("down"))},
+		"the storage did not confirm the change":               &foci.Error{Kind: foci.OutcomeUnknown, Err: replicas(errors.New("down"))},
+		"the bucket's quota is exceeded":                       &foci.Error{Kind: foci.TooLarge, Err: replicas(foci.ErrQuotaExceeded)},
+		"bucket a: there is no such bucket (list the buckets)": &foci.Error{Kind: foci.NotFound, Where: "bucket a", Msg: "there is no such bucket", Fix: "list the buckets", Command: "foci bucket ls"},
+		"the name is taken (choose another name)":              &foci.Error{Kind: foci.Invalid, Msg: "the name is taken", Fix: "choose another name"},
+		"wait 60 seconds":                                      foci.Errorf(foci.Busy, "wait 60 seconds"),
 
 		"another request has changed the data first, so nothing was changed":                     &foci.Error{Kind: foci.PreconditionFailed, Err: foci.Found{Version: foci.Version{Time: 1}}},
 		"the storage could not complete the request; ask an administrator if this happens again": foci.Errorf(foci.Corrupt, "backend /mnt/disk3 has a bad checksum"),

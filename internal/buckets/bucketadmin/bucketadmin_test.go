@@ -8,31 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
-
-func TestLockChange(t *testing.T) {
-	month, none := &client.BucketLock{Mode: "compliance", Days: 30}, new(client.BucketLock)
-	for name, c := range map[string]struct {
-		change        LockChange
-		versioning    client.Versioning
-		current, want *client.BucketLock
-		err           error
-	}{
-		"enable":                     {change: LockChange{Enable: true}, want: none},
-		"enable keeps the retention": {change: LockChange{Enable: true}, current: month},
-		"remove the retention":       {change: LockChange{Retention: none}, current: month, want: none},
-		"retention does not enable":  {change: LockChange{Retention: month}, err: ErrNoLock},
-		"enable and suspend":         {change: LockChange{Enable: true}, versioning: client.VersioningSuspended, err: ErrLockNeedsVersioning},
-	} {
-		s := client.BucketSettings{Versioning: c.versioning}
-		err := c.change.AddTo(&s, c.current)
-		if !errors.Is(err, c.err) || !reflect.DeepEqual(s.ObjectLock, c.want) || err == nil && s.Versioning != client.VersioningEnabled {
-			t.Errorf("%s: got %+v, %v; want lock %+v, %v", name, s, err, c.want, c.err)
-		}
-	}
-}
 
 func FuzzParseRetention(f *testing.F) {
 	for _, seed := range []string{"none", "compliance:30d", "governance:100y", "governance:101y", "compliance:0d"} {

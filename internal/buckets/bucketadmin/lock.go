@@ -58,33 +58,5 @@ func LockText(l *client.BucketLock) string {
 	return RetentionText(l)
 }
 
-// The reasons for which [LockChange.AddTo] refuses a change.
-var (
-	ErrLockNeedsVersioning = foci.Errorf(foci.Invalid, "object lock needs versioning, so versioning cannot be suspended")
-	ErrNoLock              = foci.Errorf(foci.Invalid, "a default retention needs object lock, which cannot be undone")
-)
-
-// LockChange is a request to change a bucket's object lock. The zero value changes nothing.
-type LockChange struct {
-	Enable    bool               // Enable turns on object lock. Without Retention, an existing default retention stays.
-	Retention *client.BucketLock // Retention, unless it is nil, replaces the default retention.
-}
-
-// AddTo adds the request to a bucket change. The argument current is the bucket's existing lock. Object
-// lock is irreversible, so only Enable turns it on. Object lock also enables versioning.
-func (l LockChange) AddTo(s *client.BucketSettings, current *client.BucketLock) error {
-	switch {
-	case l == LockChange{}:
-		return nil
-	case s.Versioning == client.VersioningSuspended:
-		return ErrLockNeedsVersioning
-	case current == nil && !l.Enable:
-		return ErrNoLock
-	case l.Retention != nil:
-		s.ObjectLock = l.Retention
-	case current == nil:
-		s.ObjectLock = new(client.BucketLock)
-	}
-	s.Versioning = client.VersioningEnabled
-	return nil
-}
+// ErrNoLock is the refusal of a default retention in a bucket without object lock.
+var ErrNoLock = foci.Errorf(foci.Invalid, "a default retention needs object lock, which cannot be undone")

@@ -42,7 +42,7 @@ func newCrampedCluster(t *testing.T) (c *healingCluster, largeKeys []string) {
 	}
 	c.disk.capacity.Store(c.logBytes(3) + spare + diskReserve)
 	c.isDead.Store(true)
-	c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
+	c.awaitRemedy(doctor.FailedDisk, "healing rebuilds the data on other disks")
 	c.foci("healing set --disk-delay 1s")
 	return c, largeKeys
 }
@@ -117,7 +117,7 @@ func TestTargetWithoutRoomForARecordEndsItsMove(t *testing.T) {
 		}
 		c.disk.capacity.Store(c.logBytes(3) + foci.MaxPayload*3/2 + diskReserve)
 		c.isDead.Store(true)
-		c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
+		c.awaitRemedy(doctor.FailedDisk, "healing rebuilds the data on other disks")
 		c.foci("healing set --disk-delay 1s")
 		c.awaitHealing("the move to end", func(s *topology.HealingStatus) bool { return hasAction(s, "is nearly full") })
 		c.eventually("backend add n1 --group 1 --dir new-disk")

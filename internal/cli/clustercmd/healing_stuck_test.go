@@ -58,7 +58,7 @@ func newStuckCluster(t *testing.T, failure error) (c *healingCluster, repair fun
 	t.Cleanup(repair)
 	isBroken.Store(true)
 	if failure == nil {
-		c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
+		c.awaitRemedy(doctor.FailedDisk, "healing rebuilds the data on other disks")
 	}
 	c.eventually("healing set --node-delay 2h") // The node cannot save this layout.
 	c.awaitWait(healing.Delay, "node n1 is stuck")
@@ -109,7 +109,7 @@ func TestStuckNodeIsRemovedAsAdvised(t *testing.T) {
 			return !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Thing == "keepers" })
 		}, "-R", c.Addrs[0])
 		c.checkProduct()
-		c.foci(c.awaitRemedy(doctor.Disk, removeDeadAdvice) + " --yes --wait")
+		c.foci(c.awaitRemedy(doctor.FailedDisk, removeDeadAdvice) + " --yes --wait")
 		awaitFindings(t, "the findings to go away", noFindings, "-R", c.Addrs[0])
 	})
 }

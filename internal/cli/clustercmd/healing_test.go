@@ -192,7 +192,7 @@ func TestHealingRebuildsAFailedDisk(t *testing.T) {
 		c.foci("bucket create coded --erasure 2+1 --erasure-min-size 16KiB --yes")
 		c.fill("coded", 20<<10)
 		c.isDead.Store(true)
-		c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
+		c.awaitRemedy(doctor.FailedDisk, "healing rebuilds the data on other disks")
 
 		c.foci("healing set --disk-delay 1s")
 		if s := c.awaitVacant(healing.DiskFailed); !hasAction(s, "backend "+c.backend(0)+" of node n1 has failed: rebuilding") {

@@ -17,7 +17,7 @@ func TestStatusFitsOnOneScreen(t *testing.T) {
 				Repairs: []doctor.Repair{{What: long}}, Skipped: []doctor.Skipped{{Check: long}},
 			}
 			for range findings {
-				s.Findings = append(s.Findings, doctor.Finding{Kind: doctor.Disk, Thing: long})
+				s.Findings = append(s.Findings, doctor.Finding{Kind: doctor.FailedDisk, Thing: long})
 				s.Notes = s.Findings
 			}
 			lines := statusScreen(s)

@@ -157,6 +157,7 @@ Repair:
   remaining_ns: The estimated remaining time in nanoseconds. It is absent if it is unknown.
   stuck: Whether the work cannot finish with the backends that respond.
   paused: Whether a conversion waits for free space.
+  forbidden: Whether a conversion waits for the end of a compliance retention.
 Scrub:
   age_ns: The longest time since a disk's last finished scrub, in nanoseconds.
   disks: The number of disks that are served.

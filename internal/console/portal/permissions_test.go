@@ -195,9 +195,8 @@ func testOperatorDetails(t *testing.T, s *site) {
 	s.addUser(t, "opal", "*=rw,admin")
 	b, admin := s.browser(t).login("pia"), s.browser(t).login("opal")
 	for page, details := range map[string][]string{
-		"/buckets":                        {"Disk per byte", "May still fail"},
-		"/buckets/settings?bucket=plain":  {"Replicas", "replica", "History"},
-		"/buckets/settings?bucket=absent": {"foci bucket ls"},
+		"/buckets":                       {"Disk per byte", "May still fail"},
+		"/buckets/settings?bucket=plain": {"Replicas", "replica", "History"},
 	} {
 		check(t, admin.get(page).contains(details))
 		b.get(page).wantNot(details...)

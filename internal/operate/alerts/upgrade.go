@@ -29,7 +29,7 @@ func isSameProblem(old, f *alerting.Finding) bool {
 	switch doctor.Kind(f.Kind) {
 	case doctor.Outage:
 		return f.Why == old.Why
-	case doctor.Disk, doctor.MissingShards:
+	case doctor.FailedDisk, doctor.MissingShards:
 		problem := strings.TrimPrefix(old.Key, old.Kind+": "+old.Thing+": ")
 		return slices.ContainsFunc(storedProblems[doctor.Code(f.Code)], func(start string) bool { return strings.HasPrefix(problem, start) })
 	}

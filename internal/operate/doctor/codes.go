@@ -109,7 +109,7 @@ const (
 	Packets           Kind = "large packets"
 	Clock             Kind = "clock"
 	Layout            Kind = "layout"
-	Disk              Kind = "disk"
+	FailedDisk        Kind = "disk"
 	Growth            Kind = "growth"
 	MissingShards     Kind = "missing shards"
 	InDoubt           Kind = "in doubt"
@@ -176,22 +176,22 @@ var Catalog = []Entry{
 	{KeeperNotVoting, Layout, false, "A keeper runs, but does not vote."},
 	{LayoutOutdated, Layout, true, "A node uses an outdated or conflicting layout."},
 	{LayoutLost, Layout, true, "A node's layout is older than its disks."},
-	{DiskOut, Disk, true, "A disk is missing, failed, emptied or otherwise out of service."},
-	{DiskOpening, Disk, true, "A node is still opening a disk."},
-	{DiskHung, Disk, true, "A disk does not respond."},
-	{DiskReadOnly, Disk, true, "A disk rejects writes after an error."},
-	{DiskFull, Disk, true, "A disk is full."},
-	{DiskFilledByOthers, Disk, true, "Other files have used up a disk's reserve."},
-	{DiskNearlyFull, Disk, false, "Less than a tenth of a disk is free."},
-	{DiskFailing, Disk, false, "A disk keeps causing errors."},
-	{DiskSlow, Disk, false, "A disk is much slower than the other disks."},
-	{RecordsDamaged, Disk, true, "A disk holds damaged records."},
-	{ScrubLate, Disk, false, "The scrub of a disk does not finish within its period."},
-	{IndexMisplaced, Disk, false, "An index is not in its configured place."},
-	{IndexWrong, Disk, false, "An index disagrees with its log."},
-	{IndexDirectoryFull, Disk, false, "The device of `index_dir` is running out of space."},
-	{NodeDirectory, Disk, false, "A node's own directory is nearly full, unwritable or hung."},
-	{ConversionPaused, Disk, false, "A conversion lacks space, and compaction cannot free enough."},
+	{DiskOut, FailedDisk, true, "A disk is missing, failed, emptied or otherwise out of service."},
+	{DiskOpening, FailedDisk, true, "A node is still opening a disk."},
+	{DiskHung, FailedDisk, true, "A disk does not respond."},
+	{DiskReadOnly, FailedDisk, true, "A disk rejects writes after an error."},
+	{DiskFull, FailedDisk, true, "A disk is full."},
+	{DiskFilledByOthers, FailedDisk, true, "Other files have used up a disk's reserve."},
+	{DiskNearlyFull, FailedDisk, false, "Less than a tenth of a disk is free."},
+	{DiskFailing, FailedDisk, false, "A disk keeps causing errors."},
+	{DiskSlow, FailedDisk, false, "A disk is much slower than the other disks."},
+	{RecordsDamaged, FailedDisk, true, "A disk holds damaged records."},
+	{ScrubLate, FailedDisk, false, "The scrub of a disk does not finish within its period."},
+	{IndexMisplaced, FailedDisk, false, "An index is not in its configured place."},
+	{IndexWrong, FailedDisk, false, "An index disagrees with its log."},
+	{IndexDirectoryFull, FailedDisk, false, "The device of `index_dir` is running out of space."},
+	{NodeDirectory, FailedDisk, false, "A node's own directory is nearly full, unwritable or hung."},
+	{ConversionPaused, FailedDisk, false, "A conversion lacks space, and compaction cannot free enough."},
 	{DiskGrowing, Growth, false, "A disk will be full within 30 days at the recent rate of growth."},
 	{ShardsMissing, MissingShards, false, "A disk has shards to rebuild."},
 	{ShardsLost, MissingShards, true, "Too few shards of some records respond."},

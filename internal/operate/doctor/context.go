@@ -43,7 +43,7 @@ func (c *Context) Refine(found []Finding) []Finding {
 		f := &found[i]
 		f.ApplyAcceptance(c.Layout.Layout)
 		c.addLastResort(f)
-		if c.IsDataMissing && slices.Contains([]Kind{Disk, HealingWaits, StuckMove, UnusedGroup}, f.Kind) {
+		if c.IsDataMissing && slices.Contains([]Kind{FailedDisk, HealingWaits, StuckMove, UnusedGroup}, f.Kind) {
 			f.setFirstStep(do("do not erase or discard any disk, even a failed disk, because it may hold the only copy of some data; %v", f.Steps[0]))
 		}
 		if c.Outage != "" && f.Code.entry().MayStop && !f.IsNote() {

@@ -152,7 +152,7 @@ func (c *Context) addHealing(f *Finding) {
 		c.addNodeHealing(f, "start")
 	case f.Code == NodeDirectory && f.Subject.Type == OfNode:
 		c.addNodeHealing(f, "repair")
-	case f.Kind == Disk && f.Subject.Type == OfDisk:
+	case f.Kind == FailedDisk && f.Subject.Type == OfDisk:
 		c.addDiskHealing(f)
 	}
 }

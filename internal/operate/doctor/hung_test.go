@@ -16,7 +16,7 @@ func TestHungDisks(t *testing.T) {
 		"cannot save layout changes: no response": {DirHung: "no response"},
 	} {
 		found := Reported([]peer.NodeStatus{{Name: "n2", Node: &report}}, new(topology.LayoutStatus), time.Now())
-		if len(found) != 1 || found[0].Kind != Disk || !strings.Contains(found[0].Why, want) || !strings.Contains(found[0].Remedy, "dmesg") {
+		if len(found) != 1 || found[0].Kind != FailedDisk || !strings.Contains(found[0].Why, want) || !strings.Contains(found[0].Remedy, "dmesg") {
 			t.Errorf("found %+v, want one finding that says %q", found, want)
 		}
 	}

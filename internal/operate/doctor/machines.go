@@ -45,11 +45,11 @@ type Machine struct {
 	Zone string `json:"zone,omitempty"`
 	Up   bool   `json:"up"` // Up reports that a node of the machine responds.
 	Fill
-	Disks []MachineDisk `json:"disks"`
+	Disks []Disk `json:"disks"`
 }
 
-// MachineDisk describes a directory that an operator has added.
-type MachineDisk struct {
+// Disk describes a directory that an operator has added.
+type Disk struct {
 	ID      foci.BackendID `json:"id"`
 	Node    string         `json:"node"`
 	Dir     string         `json:"dir,omitempty"`
@@ -61,7 +61,7 @@ type MachineDisk struct {
 
 // Failed counts the disks that are not served.
 func (m Machine) Failed() int {
-	return len(slices.DeleteFunc(slices.Clone(m.Disks), func(d MachineDisk) bool { return d.Up }))
+	return len(slices.DeleteFunc(slices.Clone(m.Disks), func(d Disk) bool { return d.Up }))
 }
 
 // disks returns the reports with one entry for each disk.
@@ -81,7 +81,7 @@ func (o *Observation) machines() []Machine {
 		if b.IsExtra() && l.IsAutomatic() {
 			continue
 		}
-		d, domain := MachineDisk{ID: b.ID, Node: l.NodeName(b.Node), Dir: b.Dir, Leaving: b.Leaving}, places.MachineOf(b.Node)
+		d, domain := Disk{ID: b.ID, Node: l.NodeName(b.Node), Dir: b.Dir, Leaving: b.Leaving}, places.MachineOf(b.Node)
 		if r := reports[b.ID]; r != nil {
 			d.Dir, d.Up, d.Stored = r.Dir, r.NotReady == "", r.LogBytes
 			d.Fill = fills[b.ID]
