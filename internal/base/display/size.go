@@ -1,47 +1,20 @@
 package display
 
 import (
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // Size is a number of bytes, written as 512, 4KiB, 1.5MiB or 256MB. Flags, settings and forms use it.
 type Size int64
 
-var sizeUnits = []struct {
-	name  string
-	bytes int64
-}{
-	{"TiB", 1 << 40},
-	{"GiB", 1 << 30},
-	{"MiB", 1 << 20},
-	{"KiB", 1 << 10},
-	{"B", 1},
-}
-
-// String formats the size in the largest unit that fits. An exact multiple of that unit has no
-// decimals; other values below 100 have one. Below 10000TiB the result has at most 7 characters,
-// which table layouts rely on.
-func (b Size) String() string {
-	for _, u := range sizeUnits {
-		if v := int64(b); v >= u.bytes && u.bytes > 1 {
-			if v%u.bytes == 0 {
-				return fmt.Sprintf("%d%s", v/u.bytes, u.name)
-			}
-			n, decimals := float64(v)/float64(u.bytes), 1
-			if n >= 99.95 {
-				decimals = 0
-			}
-			return strconv.FormatFloat(n, 'f', decimals, 64) + u.name
-		}
-	}
-	return strconv.FormatInt(int64(b), 10) + "B"
-}
+// String formats the size with [report.FormatSize].
+func (b Size) String() string { return report.FormatSize(int64(b)) }
 
 // sizeFactors maps each unit that Set accepts, in lower case, to its size in bytes.
 var sizeFactors = map[string]float64{

@@ -95,16 +95,16 @@ type NewBucket struct {
 // refuseRecoding returns the error for a change of the code or the groups of a bucket that has shards.
 func (l *Layout) refuseRecoding(bucket string) error {
 	s := l.SchemeOf(bucket)
-	fix := "first restore full copies with " + ErasureCommand(bucket, "off", "GROUPS") + "; to replace a node or disk, keep its group and use foci node add or foci backend add"
+	fix, command := "to replace a node or disk, keep its group; otherwise first restore full copies", ErasureCommand(bucket, "off", "GROUPS")
 	if !l.IsPinned(bucket) {
-		fix = "first restore full copies with foci bucket set " + bucket + " --erasure off --wait"
+		fix, command = "first restore full copies", "foci bucket set "+bucket+" --erasure off --wait"
 	}
 	if !s.IsSteady() {
-		fix = "wait for the running conversion with foci layout groups --wait"
+		fix, command = "wait for the running conversion", "foci layout groups --wait"
 	}
 	subject := "the bucket"
 	if l.Buckets[bucket].Removed {
 		subject = "the removed bucket"
 	}
-	return refuse(foci.Invalid, RegroupSubject(bucket), subject+" stores shards of erasure code "+s.Code.String()+", so it cannot get this code or these groups", fix)
+	return refuse(foci.Invalid, RegroupSubject(bucket), subject+" stores shards of erasure code "+s.Code.String()+", so it cannot get this code or these groups", fix, command)
 }

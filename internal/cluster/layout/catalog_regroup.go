@@ -118,7 +118,7 @@ func refuseForNow(where, msg, fix string, commands ...string) error {
 // refusal returns the error for a request that conflicts with the running change.
 func (r *Regroup) refusal(where string) error {
 	return refuseForNow(where, "the change of "+RegroupSubject(r.Bucket)+" to groups "+GroupList(r.Target)+" is still running",
-		"wait for it with foci layout groups --wait, or cancel it with foci layout groups --cancel")
+		"wait for it, or cancel it", "foci layout groups --wait", "foci layout groups --cancel")
 }
 
 // RegroupSubject describes, for messages, what a change of groups applies to.

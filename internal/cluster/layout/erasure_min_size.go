@@ -12,7 +12,7 @@ func (l *Layout) CheckMinSize(bucket string, size int64, p Placement, isFileSyst
 	case size == 0:
 		return nil
 	case !p.IsCoded():
-		return refuse(foci.Invalid, where, "a minimum size applies only to a bucket with an erasure code", "give a code too, such as --erasure 4+2")
+		return refuse(foci.Invalid, where, "a minimum size applies only to a bucket with an erasure code", "give a code too", "--erasure 4+2")
 	case isFileSystem:
 		return refuse(foci.Invalid, where, "a file system keeps the default minimum size, because it rewrites its small records all the time", "omit the minimum size")
 	}

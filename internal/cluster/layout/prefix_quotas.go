@@ -128,7 +128,7 @@ func (qs PrefixQuotas) change(c *PrefixQuotaChange) error {
 		return nil
 	case !exists:
 		if overlap := Overlap(c.Prefix, qs); overlap != "" && !c.AcceptOverlap {
-			return refuse(foci.PreconditionFailed, "", overlap, "choose another prefix, or confirm the overlap with --yes, or with AcceptOverlap in Go")
+			return refuse(foci.PreconditionFailed, "", overlap, "choose another prefix, or confirm the overlap", "--yes, or with AcceptOverlap in Go")
 		}
 		q.MaxRetentionDays = DefaultMaxRetentionDays
 	}

@@ -56,7 +56,7 @@ func (ed ErasureEditor) steerRecoding(bucket string, to Placement, absent []foci
 // refuseDuringRecoding returns the error for a request that conflicts with a conversion between two codes.
 func (l *Layout) refuseDuringRecoding(bucket string) error {
 	return refuseForNow(RegroupSubject(bucket), "the conversion to erasure code "+l.TargetOf(bucket).Erasure()+" is still running",
-		"wait for it with foci layout groups --wait, or reverse it with "+l.ReversalCommand(bucket))
+		"wait for it, or reverse it", "foci layout groups --wait", l.ReversalCommand(bucket))
 }
 
 // ReversalCommand returns the command that takes back a bucket's running conversion or change of groups.

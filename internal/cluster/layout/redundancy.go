@@ -144,7 +144,7 @@ func (l *Layout) WithGroups(m *Model) (*Layout, error) {
 	if len(l.Moves) > 0 && m.fillsAfterMoves() {
 		return nil, &foci.Error{
 			Kind: foci.NotReady, Msg: "the replicas or shards cannot be placed while data is moving between the disks",
-			Fix: "try again after foci layout placement --wait", Err: foci.Cause(ErrChanging), RetryAfter: changingRetry,
+			Fix: "first wait for the placement", Command: "foci layout placement --wait", Err: foci.Cause(ErrChanging), RetryAfter: changingRetry,
 		}
 	}
 	kind := foci.Invalid

@@ -90,14 +90,14 @@ func (l *Layout) targetForReplicas(bucket string, n int) ([]foci.Group, error) {
 		return now.Groups, nil
 	case n != DefaultReplicas && l.IsPinned(bucket):
 		return nil, refuse(foci.Invalid, where, "an administrator has put the bucket on groups "+GroupList(now.Groups),
-			"name its new groups with --groups, or first move it to the other disks with --replicas default")
+			"name its new groups, or first give it the default redundancy", "--groups or --replicas default")
 	case s == nil:
 		return l.GroupsFor(n, now.Groups)
 	case len(s.Keep) == n:
 		return s.Keep, nil
 	case n < 2 || n > len(s.Groups):
 		return nil, refuse(foci.Invalid, where, fmt.Sprintf("erasure code %v can be converted directly only if the number of replicas is from 2 to %d", s.Code, len(s.Groups)),
-			"first run foci bucket set "+bucket+" --erasure off --wait")
+			"first restore full copies", "foci bucket set "+bucket+" --erasure off --wait")
 	}
 	return l.groupsToKeep(bucket, n), nil
 }

@@ -123,7 +123,7 @@ func (l *Layout) checkSharedDisks(next *Layout) error {
 	if len(next.Nodes) == 2 && slices.ContainsFunc(next.Nodes, func(n Node) bool { return n.Leaving && hasRanges(&l.Members, n) && !hasRanges(&next.Members, n) }) {
 		return nil
 	}
-	added, fix := next.collisions(), "use --replicas or --erasure without --groups, so that Foci chooses the disks"
+	added, fix := next.collisions(), "choose replicas or an erasure code without groups, so that Foci chooses the disks"
 	if r := l.Regroup; r != nil && len(r.Target) == 1 && next.Regroup != nil && !sameGroups(r.Target, next.Regroup.Target) {
 		// If a change to a single replica is canceled, it goes back through its earlier steps. The disk sharing that
 		// those steps allowed must therefore stay allowed.

@@ -24,8 +24,8 @@ import (
 	"fmt"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -120,9 +120,9 @@ func (l Limit) check(subject, command string, used, cost record.Usage) error {
 		return refusal(fmt.Sprintf("%s has reached its quota of %d objects: it has %d objects and versions", subject, l.Objects, objects),
 			"delete objects or old versions", command)
 	case l.Bytes > 0 && added > 0 && bytes+added > l.Bytes:
-		msg := fmt.Sprintf("%s would exceed its quota of %v: it uses %v", subject, display.Size(l.Bytes), display.Size(bytes))
+		msg := fmt.Sprintf("%s would exceed its quota of %v: it uses %v", subject, report.FormatSize(l.Bytes), report.FormatSize(bytes))
 		if cost.ChunkBytes == 0 { // Only the client knows the size of the upload to which a chunk belongs.
-			msg += fmt.Sprintf(", and the write adds %v", display.Size(added))
+			msg += fmt.Sprintf(", and the write adds %v", report.FormatSize(added))
 		} else {
 			msg += ", including unfinished uploads"
 		}

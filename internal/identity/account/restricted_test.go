@@ -55,23 +55,15 @@ func testDisabledKey(t *testing.T, r *rig) {
 	wantError(t, errorOf(Policies{r.Session}.Add(ctx, disabledKey, denyDeletes)), foci.Invalid, "name")
 }
 
-// testOldDecoding reads the records with the types of release 0.5.0.
+// testOldDecoding reads the restricted records of releases 0.6.0 to 0.9.0.
 func testOldDecoding(t *testing.T, r *rig) {
-	ctx, backup := t.Context(), []string{"backup"}
-	readable := func(key string) bool {
-		var old struct{ Name, Rights string }
-		return json.Unmarshal(r.readRecord(key), &old) == nil
-	}
-	r.addUser("fenced", "")
-	check(t, r.roles.Add(ctx, Role{Name: "fenced"}))
-	for _, want := range []Access{{Disabled: true}, {Policies: backup}, {}} {
-		check(t, r.Change(ctx, "fenced", func(a *Access) { *a = want }))
-		check(t, r.Renew(ctx, "fenced", NewSecret(), Rotation{}))
-		check(t, r.roles.Update(ctx, "fenced", func(role *Role) error { role.Policies = want.Policies; return nil }))
-		free := want.Policies == nil && !want.Disabled
-		if readable(reserved.Users+"fenced") != free || readable(reserved.Roles+"fenced") != (want.Policies == nil) {
-			t.Errorf("with %+v, an earlier release reads the wrong records", want)
-		}
+	const stored = `{"name":{"restricted":"fenced"},"policies":["backup"]}`
+	var user userRecord
+	var role roleRecord
+	check(t, json.Unmarshal([]byte(stored), &user))
+	check(t, json.Unmarshal([]byte(stored), &role))
+	if want := []string{"backup"}; !slices.Equal(user.Policies, want) || !slices.Equal(role.Policies, want) {
+		t.Errorf("the user has the policies %q, and the role %q", user.Policies, role.Policies)
 	}
 	for _, limit := range []*rights.Rights{nil, {}, new(r.rights("a-bucket=r,b-bucket=w"))} {
 		k := storedKey{Rights: encodeKeyRights(limit, []string{"a", "b"}, true)}

@@ -225,7 +225,7 @@ func (u Users) Remove(ctx context.Context, name string) error {
 	if err := (Roles{u.Session}).DropUser(ctx, name); err != nil {
 		return &foci.Error{
 			Kind: foci.KindOf(err), Where: "user " + name, Msg: "the user was removed, but a role may still list the user", Err: err,
-			Fix: "check foci role ls, and take the user off each role with foci role set --allow-user",
+			Fix: "check the roles, and take the user off each role", Command: "foci role set --allow-user",
 		}
 	}
 	return nil

@@ -18,7 +18,7 @@ func (p *Provider) checkInternalURL() error {
 		return p.fail(foci.Invalid, "the internal address has a query, or is the address of a discovery document", "use "+origin(internal))
 	case origin(internal) == origin(issuer):
 		msg := fmt.Sprintf("the internal address %q has the issuer's host and port", foci.Clip(p.InternalURL))
-		return p.fail(foci.Invalid, msg, `use another host or port, or remove the address with --internal-url ""`)
+		return p.fail(foci.Invalid, msg, "use another host or port, or remove the address", `--internal-url ""`)
 	}
 	return nil
 }

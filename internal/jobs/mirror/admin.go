@@ -91,7 +91,7 @@ func newID() string {
 func checkOthers(j *job.Job, spec *Spec, others []job.Job) error {
 	for _, other := range others {
 		if other.Name == j.Name {
-			return &foci.Error{Kind: foci.PreconditionFailed, Where: "mirror " + j.Name, Msg: "the mirror already exists", Fix: "choose another name with --name"}
+			return &foci.Error{Kind: foci.PreconditionFailed, Where: "mirror " + j.Name, Msg: "the mirror already exists", Fix: "choose another name", Command: "--name"}
 		}
 		if s, err := SpecOf(&other); err == nil && other.Destination == j.Destination && s.Bucket == spec.Bucket {
 			err := foci.Errorf(foci.Conflict, "mirror %s already writes to %s/%s", other.Name, j.Destination, spec.Bucket)

@@ -49,7 +49,7 @@ func (a Admin) CheckRestrictions(spec *Spec, fileSystem bool) error {
 	case len(spec.Prefix) > MaxPrefix || !utf8.ValidString(spec.Prefix):
 		return foci.Errorf(foci.Invalid, "prefix %q: want at most %d bytes of UTF-8", foci.Clip(spec.Prefix), MaxPrefix)
 	case spec.Prefix != "" && fileSystem:
-		return &foci.Error{Kind: foci.Invalid, Msg: "the mirror of a file system cannot have a prefix, because a snapshot needs all its objects", Fix: "leave out --prefix"}
+		return &foci.Error{Kind: foci.Invalid, Msg: "the mirror of a file system cannot have a prefix, because a snapshot needs all its objects", Field: "prefix", Fix: "leave out the prefix"}
 	case spec.BytesPerSecond != 0 && spec.BytesPerSecond < MinBandwidth:
 		return foci.Errorf(foci.Invalid, "a bandwidth of %v per second is too low: want at least %v, or 0 for no limit", display.Size(spec.BytesPerSecond), display.Size(MinBandwidth))
 	}

@@ -123,7 +123,7 @@ func (t *s3Target) readEncryption(ctx context.Context) (encrypt.ServerSide, erro
 // errPlaintext is the error for encrypted content that the destination would store unencrypted.
 func (t *s3Target) errPlaintext(what string) error {
 	err := foci.Errorf(foci.Denied, "%s is encrypted, but the destination bucket %s has no default encryption", what, t.spec.Bucket)
-	return withFix(err, "enable default encryption for that bucket, or give the mirror --allow-plaintext or --skip-encrypted")
+	return withFix(err, "enable default encryption for that bucket, or let the mirror send plain text or skip encrypted objects", "--allow-plaintext", "--skip-encrypted")
 }
 
 // Prepare implements [Target].

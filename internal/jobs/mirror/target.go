@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -124,7 +125,7 @@ type Difference struct {
 // ErrOtherData returns the error with which Prepare refuses a bucket that holds the given key.
 func ErrOtherData(bucket, key string) error {
 	err := foci.Errorf(foci.Conflict, "the destination bucket %s holds other data, such as the key %q", bucket, foci.Clip(key))
-	return withFix(err, "choose an empty bucket, or add --adopt to keep that data and mirror next to it")
+	return withFix(err, "choose an empty bucket, or keep that data and adopt the bucket", "--adopt")
 }
 
 // explainMissing replaces the error of [Target.Check] if it says that the destination's bucket does not exist.
@@ -139,8 +140,8 @@ func explainMissing(err error, bucket string) error {
 }
 
 // withFix adds a remedy to an error.
-func withFix(err error, fix string) error {
-	return &foci.Error{Kind: foci.KindOf(err), Msg: err.Error(), Fix: fix, Err: foci.Cause(err)}
+func withFix(err error, fix string, flags ...string) error {
+	return &foci.Error{Kind: foci.KindOf(err), Msg: err.Error(), Fix: fix, Command: strings.Join(flags, " or "), Err: foci.Cause(err)}
 }
 
 // FileSystemTarget is the destination of a mirror whose source holds a file system. Prepare, Check and

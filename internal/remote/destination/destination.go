@@ -104,7 +104,7 @@ func (d *Destination) Permit(user string, r rights.Rights, bucket string) error 
 		return nil
 	}
 	return d.fail(foci.Denied, "only administrators, and the users and buckets in its definition, may use this destination",
-		"ask an administrator to run foci destination set "+d.Name+" with --allow-user or --allow-bucket")
+		"ask an administrator to allow the user or the bucket", "foci destination set "+d.Name+" --allow-user or --allow-bucket")
 }
 
 // Require fails with Invalid unless the destination has one of the given kinds.
@@ -231,7 +231,7 @@ func (d *Destination) checkSettings() error {
 	case len(d.Cluster) > maxSetting || !isWord(d.Cluster):
 		return d.fail(foci.Invalid, fmt.Sprintf("the cluster name %q is malformed", foci.Clip(d.Cluster)), "use the name that foci status shows for that cluster")
 	case d.Kind == NATS && !isSubject(d.Subject):
-		return d.fail(foci.Invalid, fmt.Sprintf("%q is not a subject to which events can be published", foci.Clip(d.Subject)), "set --subject to a subject of a JetStream stream, without wildcards, such as foci.events")
+		return d.fail(foci.Invalid, fmt.Sprintf("%q is not a subject to which events can be published", foci.Clip(d.Subject)), "name a subject of a JetStream stream, without wildcards, such as foci.events")
 	}
 	return nil
 }

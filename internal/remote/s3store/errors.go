@@ -187,7 +187,8 @@ func (s *Store) Explain(err error, op, bucket, key string) error {
 	case r.StatusCode/100 == 3:
 		e.Kind, e.Msg, e.Fix = foci.Unreachable, "the store sent a redirect, which Foci does not follow", fixRegion
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		e.Kind, e.Msg, e.Fix = foci.Unreachable, "the store's certificate is not trusted", "name its authority with foci destination set "+s.name+" --ca FILE"
+		e.Kind, e.Msg, e.Fix = foci.Unreachable, "the store's certificate is not trusted", "name its authority"
+		e.Field, e.Command = "ca", "foci destination set "+s.name+" --ca FILE"
 	default:
 		e.Kind, e.Msg = foci.Unreachable, "the store is unavailable"
 	}
