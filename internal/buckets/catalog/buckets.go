@@ -87,16 +87,6 @@ func (c *Catalog) ForgetBucket(bucket string) {
 	}
 }
 
-// RemoveRecord removes the bucket's record if it still has version v. Another version means that a
-// different client has removed the bucket and may have recreated it.
-func (c *Catalog) RemoveRecord(ctx context.Context, bucket string, v foci.Version) error {
-	_, err := c.session.RemoveIf(ctx, bucketRecord(bucket), client.Condition{IfVersion: v})
-	if foci.KindOf(err) == foci.PreconditionFailed {
-		return s3err.NoSuchBucket
-	}
-	return err
-}
-
 // StatBucket returns the current settings of a bucket.
 func (c *Catalog) StatBucket(ctx context.Context, bucket string) (client.Bucket, error) {
 	b, err := c.session.StatBucket(ctx, bucket)
