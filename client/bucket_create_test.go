@@ -16,13 +16,13 @@ import (
 func TestReusedNameInheritsNothing(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		s, ctx := newCluster(t, 4).dial(client.SessionOptions{}), t.Context()
+		s, ctx := newCluster(t, 3).dial(client.SessionOptions{}), t.Context()
 		cl, n := s.Client(), foci.Name{Bucket: "reused", Key: "key"}
 		defaults := cl.Bucket("fresh").Groups
 		for i, o := range []client.BucketOptions{
 			{},
-			{Groups: []foci.Group{4}, Retention: &client.Retention{Versions: 3, Age: 1e9}},
-			{Erasure: "2+2", Versioning: client.VersioningSuspended},
+			{Groups: []foci.Group{3}, Retention: &client.Retention{Versions: 3, Age: 1e9}},
+			{Erasure: "2+1", AcceptLowerRedundancy: true, Versioning: client.VersioningSuspended},
 			{Groups: []foci.Group{1, 2}, Quota: &client.Quota{Objects: 5}},
 			{},
 		} {
