@@ -68,6 +68,7 @@ type BucketSpec struct {
 type BucketRecord struct {
 	Kind string // Kind is a name such as "tags/", "acl/" or "ownership/".
 	Data []byte
+	Meta string // Meta is the record's metadata, which says how gateways interpret the data.
 }
 
 // OrDefault returns the value of [BucketOptions.Encryption] that selects e, or the cluster's default if e is zero.
@@ -352,7 +353,8 @@ func (k *creation) claim(ctx context.Context, replaced foci.Version) error {
 		return err
 	}
 	for _, r := range k.spec.Records {
-		if _, err := k.s.Put(ctx, reserved.Name(r.Kind, k.name), bytes.NewReader(r.Data), int64(len(r.Data)), PutOptions{}); err != nil {
+		o := PutOptions{Meta: Meta([]byte(r.Meta))}
+		if _, err := k.s.Put(ctx, reserved.Name(r.Kind, k.name), bytes.NewReader(r.Data), int64(len(r.Data)), o); err != nil {
 			return err
 		}
 	}

@@ -39,7 +39,9 @@ func TestApplyBatchesSettings(t *testing.T) {
 		for i := range 5 {
 			text += fmt.Sprintf("  acme-%d: {object_lock: true, default_retention: 'governance:1d', quota: {objects: 5}, compress: 'on'}\n", i)
 		}
-		apply(text, 4) // Two changes hold the quotas, one holds the buckets, and one confirms their object lock.
+		// Two changes hold the quotas. Each of the four new buckets takes one change, and one that confirms its object lock.
+		// The existing buckets share two such changes.
+		apply(text, 2+4*2+2)
 		apply("quotas: {acme-: {buckets: 10}}", 1, "--prune")
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
-// The tombstones of a removed bucket keep its name from getting the redundancy that the bucket had in the backup.
+// The tombstones of a removed bucket do not keep its name from getting the redundancy that the bucket had in the backup.
 func TestRemovedBucketIsRestoredAfterAConversion(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
@@ -27,7 +27,7 @@ func TestRemovedBucketIsRestoredAfterAConversion(t *testing.T) {
 		clitest.MustRun(t, "restore", repository, "--bucket", n.Bucket)
 		s.stored[n] = content
 		s.checkObjects()
-		s.wantSpace("2+2", 2, n.Bucket)
+		s.wantSpace("", 3, n.Bucket)
 	})
 }
 
