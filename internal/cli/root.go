@@ -61,8 +61,6 @@ func NewRoot(a *command.App) *cobra.Command {
 		Use:               "foci",
 		Short:             "A masterless, append-only object store for machines with more than one network",
 		Long:              introduction + "\n\n" + conventions,
-		Args:              command.UsageArgs(cobra.NoArgs),
-		RunE:              func(c *cobra.Command, _ []string) error { return c.Help() },
 		PersistentPreRunE: command.CheckPathFlags,
 		SilenceErrors:     true,
 		SilenceUsage:      true,
@@ -82,6 +80,7 @@ func NewRoot(a *command.App) *cobra.Command {
 			root.AddCommand(c)
 		}
 	}
+	command.ApplyDefaults(root)
 	root.AddCommand(versionCommand(a), manCommand(a))
 	root.AddCommand(helpTopics()...)
 	setUpHelp(a, root)

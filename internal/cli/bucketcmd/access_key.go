@@ -19,7 +19,7 @@ import (
 )
 
 func accessKeyCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "access-key",
 		Short: "Manage the named S3 keys of applications",
 		Long: `A user can have several named keys, one for each application. A key can have narrower rights than its
@@ -31,11 +31,7 @@ These commands need an administrator credential. Users can manage their own keys
   foci access-key add alice gallery --rights photos=r
   # See when each key was last used
   foci access-key ls`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(accessKeyAdd(a), accessKeyList(a), accessKeySwitch(a, true), accessKeySwitch(a, false), accessKeyRemove(a), accessKeyDerive(a))
-	return c
+	}, accessKeyAdd(a), accessKeyList(a), accessKeySwitch(a, true), accessKeySwitch(a, false), accessKeyRemove(a), accessKeyDerive(a))
 }
 
 // checkedArgs checks the number of arguments with the count function, and the first arguments with the given functions.
@@ -93,7 +89,6 @@ func (f *keyFlags) spec(c *cobra.Command, name string, now time.Time) (k account
 }
 
 func accessKeyAdd(a *command.App) *cobra.Command {
-	var r command.Remote
 	var secret secretFlag
 	var flags keyFlags
 	c := &cobra.Command{
@@ -117,7 +112,12 @@ may have that access key.
   foci access-key add alice shop --access-key SHOP7KEY2EXAMPLE --secret - <former-secret`,
 		Args: checkedArgs(cobra.ExactArgs(2), account.CheckName, account.CheckKeyName),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	c.Flags().StringVar(&flags.rights, "rights", "", "upper limit of the key's rights (default: the rights of the user)")
+	c.Flags().StringVar(&flags.expires, "expires", "", "duration such as 30d, or time, after which the key stops working (default: never)")
+	c.Flags().StringVar(&flags.accessKey, "access-key", "", "access key of the key (default: key~~USER~~NAME)")
+	c.Flags().StringSliceVar(&flags.policies, "policy", nil, "identity policies that narrow the key, separated by commas")
+	secret.add(c)
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		k, err := flags.spec(c, args[1], time.Now())
 		if err != nil {
 			return err
@@ -142,14 +142,7 @@ may have that access key.
 			}
 			return printPair(a, pair)
 		})
-	}
-	c.Flags().StringVar(&flags.rights, "rights", "", "upper limit of the key's rights (default: the rights of the user)")
-	c.Flags().StringVar(&flags.expires, "expires", "", "duration such as 30d, or time, after which the key stops working (default: never)")
-	c.Flags().StringVar(&flags.accessKey, "access-key", "", "access key of the key (default: key~~USER~~NAME)")
-	c.Flags().StringSliceVar(&flags.policies, "policy", nil, "identity policies that narrow the key, separated by commas")
-	secret.add(c)
-	r.Add(a, c)
-	return c
+	})
 }
 
 // keyLine is the output of foci access-key ls --json for one key.
@@ -205,7 +198,6 @@ func (l *keyLine) row() []string {
 }
 
 func accessKeyList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls [USER]",
 		Short: "List named keys and their last use",
@@ -218,29 +210,25 @@ to five minutes out of date.
   foci access-key ls alice --json`,
 		Args: checkedArgs(cobra.MaximumNArgs(1), auth.CheckClientName),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) (err error) {
-			var keys []account.Key
-			if users := (account.Users{Session: s}); len(args) == 0 {
-				keys, err = users.AllKeys(c.Context())
-			} else {
-				keys, err = users.Keys(c.Context(), args[0])
-			}
-			if err != nil {
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) (err error) {
+		var keys []account.Key
+		if users := (account.Users{Session: s}); len(args) == 0 {
+			keys, err = users.AllKeys(c.Context())
+		} else {
+			keys, err = users.Keys(c.Context(), args[0])
+		}
+		if err != nil {
+			return err
+		}
+		var rows [][]string
+		for i := range keys {
+			l := newKeyLine(&keys[i], time.Now())
+			if err := a.Print(l, func() error { rows = append(rows, l.row()); return nil }); err != nil {
 				return err
 			}
-			var rows [][]string
-			for i := range keys {
-				l := newKeyLine(&keys[i], time.Now())
-				if err := a.Print(l, func() error { rows = append(rows, l.row()); return nil }); err != nil {
-					return err
-				}
-			}
-			return tableUnlessJSON(a, "USER NAME RIGHTS EXPIRES LAST-USED ~ACCESS-KEY", rows)
-		})
-	}
-	r.Add(a, c)
-	return c
+		}
+		return tableUnlessJSON(a, "USER NAME RIGHTS EXPIRES LAST-USED ~ACCESS-KEY", rows)
+	})
 }
 
 // tableUnlessJSON ends a listing whose items were passed to [command.App.Print].
@@ -284,7 +272,6 @@ seconds, and work again after foci access-key enable. If the key has leaked, rem
 }
 
 func accessKeyRemove(a *command.App) *cobra.Command {
-	var r command.Remote
 	var removeRules bool
 	c := &cobra.Command{
 		Use:   "rm USER NAME",
@@ -300,16 +287,12 @@ the user's rights, unless you give --remove-rules.
   foci access-key rm alice backup --remove-rules`,
 		Args: checkedArgs(cobra.ExactArgs(2), auth.CheckClientName, account.CheckKeyName),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			all, err := delivery.RemoveKey(c.Context(), s, args[0], args[1], removeRules)
-			reportDeliveries(a, all, removeRules && err == nil)
-			return err
-		})
-	}
 	c.Flags().BoolVar(&removeRules, "remove-rules", false, "also remove the notification rules and access logs that the key has set")
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		all, err := delivery.RemoveKey(c.Context(), s, args[0], args[1], removeRules)
+		reportDeliveries(a, all, removeRules && err == nil)
+		return err
+	})
 }
 
 // reportDeliveries lists the notification rules and access logs of keys that have ended.

@@ -15,7 +15,7 @@ import (
 )
 
 func bucketCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "bucket",
 		Short: "Create, list, change and remove buckets",
 		Long: `A bucket is created automatically by its first object, with the default redundancy. You need to
@@ -29,11 +29,7 @@ create a bucket explicitly only to choose its replicas, its erasure code or its 
   foci bucket ls
   # Show a bucket's settings and size
   foci bucket stat scratch`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(bucketCreate(a), bucketList(a), bucketStat(a), bucketCheck(a), bucketSet(a), bucketLifecycle(a), bucketLogging(a), bucketRemove(a))
-	return c
+	}, bucketCreate(a), bucketList(a), bucketStat(a), bucketCheck(a), bucketSet(a), bucketLifecycle(a), bucketLogging(a), bucketRemove(a))
 }
 
 const bucketCreateHelp = `Create a bucket. It gets the cluster's default redundancy, unless you give --replicas or --erasure. With
@@ -72,7 +68,6 @@ func bucketCreate(a *command.App) *cobra.Command {
 		Use:   "create BUCKET",
 		Short: "Create a bucket with its own replicas, erasure code or history limit",
 		Long:  bucketCreateHelp,
-		Args:  command.UsageArgs(cobra.ExactArgs(1)),
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, err := ParseName(args[0])
@@ -187,7 +182,6 @@ This command needs an administrator credential, such as the admin.credential fil
 
   # Remove the empty bucket scratch
   foci bucket rm scratch`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := ParseName(args[0])
 			if err != nil {

@@ -39,7 +39,6 @@ func bucketCheck(a *command.App) *cobra.Command {
 		Use:   "check BUCKET",
 		Short: "List the objects that have too few reachable shards",
 		Long:  bucketCheckHelp,
-		Args:  command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			if o.Bucket, err = ParseName(args[0]); err != nil {
 				return err

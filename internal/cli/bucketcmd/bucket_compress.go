@@ -22,11 +22,11 @@ func (f *compressFlag) Set(text string) error {
 	return err
 }
 
-// AddCompressFlag defines --compress for a command whose argument is a bucket. Set c.Args before the call.
+// AddCompressFlag defines --compress for a command whose argument is a bucket.
 func AddCompressFlag(c *cobra.Command, setting *client.Compression) {
 	c.Flags().Var((*compressFlag)(setting), "compress", "compress new data; write --compress=`SETTING` to choose on, off or all (all includes encrypted data)")
 	c.Flags().Lookup("compress").NoOptDefVal = string(client.CompressionOn)
-	checkArgs := c.Args
+	checkArgs := command.ArgsOf(c)
 	c.Args = func(c *cobra.Command, args []string) error {
 		// With a space, --compress off would turn compression on, and take "off" as the name of the bucket.
 		if i := slices.IndexFunc(args, isCompressionWord); i >= 0 && *setting == client.CompressionOn {

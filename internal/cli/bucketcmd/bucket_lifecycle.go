@@ -17,7 +17,6 @@ import (
 )
 
 func bucketLifecycle(a *command.App) *cobra.Command {
-	var r command.Remote
 	var dryRun bool
 	var at string
 	c := &cobra.Command{
@@ -38,7 +37,9 @@ This command needs an administrator credential, such as the admin.credential fil
   foci bucket lifecycle logs --dry-run --at "in 30 days"`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "list what the rules would delete (required)")
+	c.Flags().StringVar(&at, "at", "", `evaluate the rules at this time, such as 2030-01-31 or "in 30 days" (default: now)`)
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		name, err := ParseName(args[0])
 		if err != nil {
 			return err
@@ -55,11 +56,7 @@ This command needs an administrator credential, such as the admin.credential fil
 		return r.Session(c.Context(), a, func(s *client.Session) error {
 			return previewLifecycle(c.Context(), a, &lifecycle.Bucket{Name: name, Session: s, Now: now})
 		})
-	}
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "list what the rules would delete (required)")
-	c.Flags().StringVar(&at, "at", "", `evaluate the rules at this time, such as 2030-01-31 or "in 30 days" (default: now)`)
-	r.Add(a, c)
-	return c
+	})
 }
 
 // previewLifecycle prints what a run of the bucket's rules would delete.

@@ -27,16 +27,14 @@ This command needs an administrator credential.
   foci bucket logging photos --off`
 
 func bucketLogging(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use: "logging BUCKET", Short: "Show, start or stop a bucket's access log", Long: bucketLoggingHelp,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}
 	f := c.Flags()
 	user := f.String("user", "", "start the log with the rights of this S3 user")
 	target := f.String("target", "", "store the log in this `BUCKET[/PREFIX]` (default: the present target)")
 	off := f.Bool("off", false, "turn the log off")
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		name, err := ParseName(args[0])
 		starts := f.Changed("user") || f.Changed("target")
 		switch {
@@ -64,9 +62,7 @@ func bucketLogging(a *command.App) *cobra.Command {
 			}
 			return showLog(ctx, a, s, name)
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 // startLog sets a bucket's logging. It keeps the key format, and keeps the target if target is empty.

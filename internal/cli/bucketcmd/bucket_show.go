@@ -23,7 +23,6 @@ import (
 )
 
 func bucketList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the buckets with their settings and sizes",
@@ -40,13 +39,10 @@ lock: off, enabled, or the default retention. COMPRESSION appears if a bucket co
   foci bucket ls
   # Print one JSON object per bucket
   foci bucket ls --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return r.Session(c.Context(), a, func(s *client.Session) error { return PrintBuckets(c.Context(), a, s) })
-		},
 	}
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, _ []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) error { return PrintBuckets(c.Context(), a, s) })
+	})
 }
 
 // bucketInfo is the JSON output of foci bucket ls and stat. Usage is nil if it is not known.
@@ -196,7 +192,6 @@ func QuotaText(q *client.Quota) string {
 }
 
 func bucketStat(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "stat BUCKET",
 		Short: "Print a bucket's settings and size",
@@ -211,17 +206,14 @@ that S3 needs. Backends on the same physical disk count as one disk.
 
   # Print the figures as JSON
   foci bucket stat photos --json`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			name, err := ParseName(args[0])
-			if err != nil {
-				return err
-			}
-			return r.Session(c.Context(), a, func(s *client.Session) error { return statBucket(c.Context(), a, s, name) })
-		},
 	}
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		name, err := ParseName(args[0])
+		if err != nil {
+			return err
+		}
+		return r.Session(c.Context(), a, func(s *client.Session) error { return statBucket(c.Context(), a, s, name) })
+	})
 }
 
 func statBucket(ctx context.Context, a *command.App, s *client.Session, name string) error {

@@ -26,7 +26,7 @@ import (
 )
 
 func keyCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "master-key",
 		Short: "Create, list and rotate the master keys for encryption at rest",
 		Long: `Every storage node reads the same master keys from a file outside its data directories
@@ -41,11 +41,7 @@ Keep a copy of the file in a safe place. Encrypted objects and their backups can
   foci master-key ls
   # Encrypt all new objects of a bucket
   foci bucket set photos --encrypt`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(keyCreate(a), keyDefault(a), keyList(a), keyRotate(a))
-	return c
+	}, keyCreate(a), keyDefault(a), keyList(a), keyRotate(a))
 }
 
 // keyName returns the name that the optional argument gives.
@@ -157,7 +153,6 @@ func WriteSecretLike(path, model string, text []byte) error {
 }
 
 func keyList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the master keys and the nodes that have them",
@@ -170,13 +165,10 @@ func keyList(a *command.App) *cobra.Command {
 
   # Check that every node has a new key
   foci master-key ls`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return listKeys(ctx, a, cl) })
-		},
 	}
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, _ []string) error {
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return listKeys(ctx, a, cl) })
+	})
 }
 
 func listKeys(ctx context.Context, a *command.App, cl *client.Client) error {
@@ -208,7 +200,6 @@ func listKeys(ctx context.Context, a *command.App, cl *client.Client) error {
 }
 
 func keyDefault(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "default [NAME]",
 		Short: "Encrypt the buckets by default",
@@ -220,10 +211,9 @@ A cluster has this setting from the start if its first node was given a master k
   foci master-key default
   # Encrypt only the buckets that have a key of their own
   foci master-key default --off`,
-		Args: command.UsageArgs(cobra.MaximumNArgs(1)),
 	}
 	off := c.Flags().Bool("off", false, "stop encrypting by default")
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		name, err := keyName(args)
 		result := "buckets are encrypted by default, under master key " + name
 		switch {
@@ -240,13 +230,10 @@ A cluster has this setting from the start if its first node was given a master k
 			}
 			return a.Print(map[string]string{"default_encryption": name}, func() error { return a.Line("%s", result) })
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 func keyRotate(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "rotate [NAME]",
 		Short: "Switch to the newest generation of a master key",
@@ -262,17 +249,14 @@ backups from before the rotation. This command needs an administrator credential
   foci master-key create --next --master-key-file /etc/foci/master.key
   # Switch to the new generation
   foci master-key rotate`,
-		Args: command.UsageArgs(cobra.MaximumNArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			name, err := keyName(args)
-			if err != nil {
-				return err
-			}
-			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return rotateKey(ctx, a, cl, name) })
-		},
 	}
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		name, err := keyName(args)
+		if err != nil {
+			return err
+		}
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return rotateKey(ctx, a, cl, name) })
+	})
 }
 
 func rotateKey(ctx context.Context, a *command.App, cl *client.Client, name string) error {

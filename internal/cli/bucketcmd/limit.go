@@ -16,7 +16,7 @@ import (
 )
 
 func limitCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "limit",
 		Short: "Limit the S3 traffic of a user, a role or a bucket",
 		Long: `Manage rate limits. Each S3 gateway applies the limits separately. It slows transfers down, and
@@ -29,11 +29,7 @@ These commands need an administrator credential.
   foci limit set user alice --requests 200 --bandwidth 50MiB
   # List all limits
   foci limit ls`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(limitSet(a), limitList(a), limitRemove(a))
-	return c
+	}, limitSet(a), limitList(a), limitRemove(a))
 }
 
 func limitSubject(args []string) throttle.Subject {
@@ -48,7 +44,6 @@ func limitArgs(c *cobra.Command, args []string) error {
 }
 
 func limitSet(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "set user|role|bucket NAME",
 		Short: "Set or change a limit",
@@ -63,7 +58,10 @@ within a second. A role's limit applies to each user and each OpenID person in t
   foci limit set user alice --requests 0`,
 		Args: limitArgs,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	c.Flags().Int64("requests", 0, "most requests per second; 0 means no limit")
+	c.Flags().Var(new(display.Size), "bandwidth", "maximum content bytes per second, for uploads and downloads together, such as 50MiB; 0 means no limit")
+	change.Bind(c, "requests=limit.requests_per_second", "bandwidth=limit.bytes_per_second")
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		e := throttle.Entry{Subject: limitSubject(args)}
 		subjects := map[throttle.Kind]declare.Collection{throttle.User: declare.Users, throttle.Role: declare.Roles, throttle.Bucket: declare.Buckets}
 		show := func(ctx context.Context, cl *client.Client) (err error) {
@@ -75,13 +73,8 @@ within a second. A role's limit applies to each user and each OpenID person in t
 				return a.Line("%v: requests %s, bandwidth %s, at each gateway", e.Subject, requests, bytes)
 			})
 		}
-		return change.Request{In: subjects[e.Kind], Action: declare.Change, Name: e.Name, Then: show}.Run(c, a, &r)
-	}
-	c.Flags().Int64("requests", 0, "most requests per second; 0 means no limit")
-	c.Flags().Var(new(display.Size), "bandwidth", "maximum content bytes per second, for uploads and downloads together, such as 50MiB; 0 means no limit")
-	change.Bind(c, "requests=limit.requests_per_second", "bandwidth=limit.bytes_per_second")
-	r.Add(a, c)
-	return c
+		return change.Request{In: subjects[e.Kind], Action: declare.Change, Name: e.Name, Then: show}.Run(c, a, r)
+	})
 }
 
 func limitTexts(l throttle.Limit) (requests, bytes string) {
@@ -96,7 +89,6 @@ func limitTexts(l throttle.Limit) (requests, bytes string) {
 }
 
 func limitList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the limits",
@@ -104,31 +96,25 @@ func limitList(a *command.App) *cobra.Command {
 
   # Print one JSON object per limit
   foci limit ls --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			all, err := throttle.Store{Session: s}.All(c.Context())
-			if err != nil {
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, _ []string) error {
+		all, err := throttle.Store{Session: s}.All(c.Context())
+		if err != nil {
+			return err
+		}
+		var rows [][]string
+		for _, e := range all {
+			requests, bytes := limitTexts(e.Limit)
+			rows = append(rows, []string{string(e.Kind), e.Name, requests, bytes})
+			if err := a.Print(e, func() error { return nil }); err != nil {
 				return err
 			}
-			var rows [][]string
-			for _, e := range all {
-				requests, bytes := limitTexts(e.Limit)
-				rows = append(rows, []string{string(e.Kind), e.Name, requests, bytes})
-				if err := a.Print(e, func() error { return nil }); err != nil {
-					return err
-				}
-			}
-			return tableUnlessJSON(a, "KIND NAME REQUESTS BANDWIDTH", rows)
-		})
-	}
-	r.Add(a, c)
-	return c
+		}
+		return tableUnlessJSON(a, "KIND NAME REQUESTS BANDWIDTH", rows)
+	})
 }
 
 func limitRemove(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "rm user|role|bucket NAME",
 		Short: "Remove a limit",
@@ -138,15 +124,11 @@ func limitRemove(a *command.App) *cobra.Command {
   foci limit rm bucket videos`,
 		Args: limitArgs,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			store, of := throttle.Store{Session: s}, limitSubject(args)
-			if l, err := store.Get(c.Context(), of); err == nil && l == (throttle.Limit{}) {
-				return &foci.Error{Kind: foci.NotFound, Where: of.String(), Msg: "there is no limit to remove", Fix: "list the limits with foci limit ls"}
-			}
-			return store.Remove(c.Context(), of)
-		})
-	}
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		store, of := throttle.Store{Session: s}, limitSubject(args)
+		if l, err := store.Get(c.Context(), of); err == nil && l == (throttle.Limit{}) {
+			return &foci.Error{Kind: foci.NotFound, Where: of.String(), Msg: "there is no limit to remove", Fix: "list the limits with foci limit ls"}
+		}
+		return store.Remove(c.Context(), of)
+	})
 }

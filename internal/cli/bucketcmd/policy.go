@@ -17,7 +17,7 @@ import (
 )
 
 func policyCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "policy",
 		Short: "Manage identity policies, and explain decisions",
 		Long: `An identity policy is a document in the JSON format of AWS. It allows or denies S3 actions to the users
@@ -32,11 +32,7 @@ These commands need an administrator credential.
   foci policy attach private-folder --user ann
   # Check the result
   foci policy explain GetObject home/ann/notes.txt --user ann`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(policyStore(a, false), policyStore(a, true), policyList(a), policyShow(a), policyAttach(a, true), policyAttach(a, false), policyExplain(a), policyCheck(a), policyRemove(a))
-	return c
+	}, policyStore(a, false), policyStore(a, true), policyList(a), policyShow(a), policyAttach(a, true), policyAttach(a, false), policyExplain(a), policyCheck(a), policyRemove(a))
 }
 
 var policyArg = checkedArgs(cobra.ExactArgs(1), account.CheckPolicyName)
@@ -101,7 +97,6 @@ func newPolicyLine(p *account.Policy) policyLine {
 }
 
 func policyList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the policies and their holders",
@@ -110,26 +105,21 @@ everything to its holders.
 
   # Print a table
   foci policy ls`,
-		Args: command.UsageArgs(cobra.NoArgs),
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			lines, err := policyLines(c.Context(), account.Policies{Session: s})
-			if err != nil {
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, _ []string) error {
+		lines, err := policyLines(c.Context(), account.Policies{Session: s})
+		if err != nil {
+			return err
+		}
+		var rows [][]string
+		for _, l := range lines {
+			rows = append(rows, []string{l.Name, l.State, listOrDash(l.Holders)})
+			if err := a.Print(l, func() error { return nil }); err != nil {
 				return err
 			}
-			var rows [][]string
-			for _, l := range lines {
-				rows = append(rows, []string{l.Name, l.State, listOrDash(l.Holders)})
-				if err := a.Print(l, func() error { return nil }); err != nil {
-					return err
-				}
-			}
-			return tableUnlessJSON(a, "NAME STATE ATTACHED-TO", rows)
-		})
-	}
-	r.Add(a, c)
-	return c
+		}
+		return tableUnlessJSON(a, "NAME STATE ATTACHED-TO", rows)
+	})
 }
 
 // policyLines describes all policies, including those that are attached but missing.
@@ -153,7 +143,6 @@ func policyLines(ctx context.Context, policies account.Policies) (lines []policy
 }
 
 func policyShow(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "show NAME",
 		Short: "Print the text of a policy",
@@ -163,7 +152,7 @@ func policyShow(a *command.App) *cobra.Command {
   foci policy show write-data >teams.json`,
 		Args: policyArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		return r.Session(c.Context(), a, func(s *client.Session) error {
 			p, err := account.Policies{Session: s}.Get(c.Context(), args[0])
 			if err != nil {
@@ -185,13 +174,10 @@ func policyShow(a *command.App) *cobra.Command {
 				return nil
 			})
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 func policyRemove(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Remove a policy",
@@ -201,11 +187,7 @@ func policyRemove(a *command.App) *cobra.Command {
   foci policy rm teams`,
 		Args: policyArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return account.Policies{Session: s}.Remove(c.Context(), args[0])
-		})
-	}
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		return account.Policies{Session: s}.Remove(c.Context(), args[0])
+	})
 }

@@ -26,7 +26,6 @@ type policyWarning struct {
 }
 
 func policyCheck(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "check",
 		Short: "Print the warnings about all stored policies",
@@ -36,31 +35,26 @@ The exit status is 1 if there is a warning.
 
   # Check all policies
   foci policy check`,
-		Args: command.UsageArgs(cobra.NoArgs),
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			all, err := policyWarnings(c.Context(), s)
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, _ []string) error {
+		all, err := policyWarnings(c.Context(), s)
+		if err != nil {
+			return err
+		}
+		if len(all) == 0 {
+			a.Message("no warnings")
+			return nil
+		}
+		for _, w := range all {
+			err := a.Print(w, func() error {
+				return a.Line("%s %s: line %d, column %d: %s", w.Kind, w.Name, w.Line, w.Column, w.Warning)
+			})
 			if err != nil {
 				return err
 			}
-			if len(all) == 0 {
-				a.Message("no warnings")
-				return nil
-			}
-			for _, w := range all {
-				err := a.Print(w, func() error {
-					return a.Line("%s %s: line %d, column %d: %s", w.Kind, w.Name, w.Line, w.Column, w.Warning)
-				})
-				if err != nil {
-					return err
-				}
-			}
-			return command.Exit(command.StatusFailed)
-		})
-	}
-	r.Add(a, c)
-	return c
+		}
+		return command.Exit(command.StatusFailed)
+	})
 }
 
 // policyWarnings returns the warnings about the identity policies, and then those about the bucket policies.

@@ -29,7 +29,6 @@ func addExplainFlags(c *cobra.Command, q *access.Question) {
 }
 
 func policyExplain(a *command.App) *cobra.Command {
-	var r command.Remote
 	var question access.Question
 	c := &cobra.Command{
 		Use:   "explain ACTION [BUCKET[/KEY]]",
@@ -42,9 +41,9 @@ The exit status is 0 for both results.
   foci policy explain GetObject home/ann/notes.txt --user ann
   # Check whether a person from an OpenID provider may list a folder
   foci policy explain s3:ListBucket home/ann/ --role staff --claim preferred_username=ann`,
-		Args: command.UsageArgs(cobra.RangeArgs(1, 2)),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	addExplainFlags(c, &question)
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		question.Action, question.Resource = args[0], strings.Join(args[1:], "")
 		subject, q, err := question.Parse()
 		if err != nil {
@@ -64,8 +63,5 @@ The exit status is 0 for both results.
 				return errors.Join(a.Line("%s: %s", result, strings.TrimSuffix(e.Action+" on "+e.Resource, " on ")), a.Line("cause: %s", e.Reason))
 			})
 		})
-	}
-	addExplainFlags(c, &question)
-	r.Add(a, c)
-	return c
+	})
 }

@@ -14,7 +14,7 @@ import (
 )
 
 func providerCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "provider",
 		Short: "Register OpenID providers for single sign-on",
 		Long: `An OpenID provider, such as Keycloak or a Kubernetes cluster, vouches for people and programs. Its rules
@@ -26,17 +26,12 @@ These commands need an administrator credential.
   foci provider add corp https://login.example.com/realms/corp --client-id foci --client-secret secret.txt
   # Give the role analysts to a group
   foci provider map corp analysts groups=analytics`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(providerAdd(a), providerMap(a), providerUnmap(a), providerList(a), providerShow(a), providerSet(a), providerCheck(a), providerRemove(a))
-	return c
+	}, providerAdd(a), providerMap(a), providerUnmap(a), providerList(a), providerShow(a), providerSet(a), providerCheck(a), providerRemove(a))
 }
 
 var providerArg = checkedArgs(cobra.ExactArgs(1), openid.CheckName)
 
 func providerAdd(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "add NAME ISSUER",
 		Short: "Register an OpenID provider",
@@ -54,22 +49,19 @@ and for each --audience. The nodes contact only the hosts of ISSUER, --jwks and 
     --jwks https://kubernetes.default.svc.cluster.local/openid/v1/jwks --bearer-token token.txt`,
 		Args: checkedArgs(cobra.ExactArgs(2), openid.CheckName),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	addProviderFlags(c)
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		s, err := readProviderFiles(c, a)
 		if err != nil {
 			return err
 		}
 		s["issuer"] = args[1]
-		return change.Request{In: declare.Providers, Action: declare.Create, Name: args[0], Settings: s}.Run(c, a, &r)
-	}
-	addProviderFlags(c)
-	r.Add(a, c)
-	return c
+		return change.Request{In: declare.Providers, Action: declare.Create, Name: args[0], Settings: s}.Run(c, a, r)
+	})
 }
 
 func providerSet(a *command.App) *cobra.Command {
 	var blocks declare.ListChange
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "set NAME",
 		Short: "Change a provider, or block a person",
@@ -87,7 +79,11 @@ After --unblock, the person must log in again and create new keys.
   foci provider set corp --block 7f3c9a52-1d4e-4b8a-9c60-2e5d8f1a0b34`,
 		Args: providerArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	addProviderFlags(c)
+	c.Flags().StringArrayVar(&blocks.Add, "block", nil, "subject or name of a person who gets no role; can be repeated")
+	c.Flags().StringArrayVar(&blocks.Remove, "unblock", nil, "subject or name to unblock; can be repeated")
+	change.Bind(c, "block=blocked", "unblock=blocked")
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		s, err := readProviderFiles(c, a)
 		if err != nil {
 			return err
@@ -95,14 +91,8 @@ After --unblock, the person must log in again and create new keys.
 		if len(blocks.Add)+len(blocks.Remove) > 0 {
 			s["blocked"] = blocks
 		}
-		return change.Request{In: declare.Providers, Action: declare.Change, Name: args[0], Settings: s}.Run(c, a, &r)
-	}
-	addProviderFlags(c)
-	c.Flags().StringArrayVar(&blocks.Add, "block", nil, "subject or name of a person who gets no role; can be repeated")
-	c.Flags().StringArrayVar(&blocks.Remove, "unblock", nil, "subject or name to unblock; can be repeated")
-	change.Bind(c, "block=blocked", "unblock=blocked")
-	r.Add(a, c)
-	return c
+		return change.Request{In: declare.Providers, Action: declare.Change, Name: args[0], Settings: s}.Run(c, a, r)
+	})
 }
 
 // providerChecked is the output of foci provider check --json.
@@ -112,7 +102,6 @@ type providerChecked struct {
 }
 
 func providerCheck(a *command.App) *cobra.Command {
-	var r command.Remote
 	var tokenFile string
 	c := &cobra.Command{
 		Use:   "check NAME",
@@ -126,7 +115,8 @@ comes from this machine. Only the nodes can decrypt a stored bearer token, so pa
   foci provider check k8s --bearer-token token.txt`,
 		Args: providerArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	c.Flags().StringVar(&tokenFile, "bearer-token", "", "file with the provider's bearer token, or - for standard input")
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		token, err := readProviderSecret(c, a, "bearer-token", tokenFile)
 		if err != nil {
 			return err
@@ -153,14 +143,10 @@ comes from this machine. Only the nodes can decrypt a stored bearer token, so pa
 				return a.Line("%s: the provider publishes %s", p.Name, command.Plural(keys, "signing key"))
 			})
 		})
-	}
-	c.Flags().StringVar(&tokenFile, "bearer-token", "", "file with the provider's bearer token, or - for standard input")
-	r.Add(a, c)
-	return c
+	})
 }
 
 func providerRemove(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Remove a provider and end its sessions",
@@ -171,17 +157,13 @@ people are rejected within two seconds.
   foci provider rm corp`,
 		Args: providerArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			if err := (openid.Store{Session: s}).Remove(c.Context(), args[0]); err != nil {
-				return err
-			}
-			if err := (account.Users{Session: s}).RemoveKeysOfProvider(c.Context(), args[0]); err != nil {
-				a.Message("the keys of the people who logged in through the provider are invalid, but foci access-key ls may still list them: %v", err)
-			}
-			return nil
-		})
-	}
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		if err := (openid.Store{Session: s}).Remove(c.Context(), args[0]); err != nil {
+			return err
+		}
+		if err := (account.Users{Session: s}).RemoveKeysOfProvider(c.Context(), args[0]); err != nil {
+			a.Message("the keys of the people who logged in through the provider are invalid, but foci access-key ls may still list them: %v", err)
+		}
+		return nil
+	})
 }

@@ -26,7 +26,6 @@ func parseRule(args []string) (openid.Rule, error) {
 }
 
 func providerMap(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "map NAME ROLE CLAIM=VALUE...",
 		Short: "Give a role to the tokens with certain claims",
@@ -46,7 +45,7 @@ The condition email=*@DOMAIN is met by an address in exactly that domain, if ema
   foci provider map k8s warehouse 'sub=system:serviceaccount:spark:*'`,
 		Args: checkedArgs(cobra.MinimumNArgs(3), openid.CheckName, account.CheckRoleName),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		rule, err := parseRule(args[1:])
 		if err != nil {
 			return err
@@ -62,13 +61,10 @@ The condition email=*@DOMAIN is met by an address in exactly that domain, if ema
 				return nil
 			})
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 func providerUnmap(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "unmap NAME ROLE [CLAIM=VALUE...]",
 		Short: "Remove rules of a provider",
@@ -81,7 +77,7 @@ logins and keys that got the role from a removed rule lose the role within two s
   foci provider unmap corp analysts`,
 		Args: checkedArgs(cobra.MinimumNArgs(2), openid.CheckName, account.CheckRoleName),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		rule, err := parseRule(args[1:])
 		if err != nil {
 			return err
@@ -96,7 +92,5 @@ logins and keys that got the role from a removed rule lose the role within two s
 				return nil
 			})
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }

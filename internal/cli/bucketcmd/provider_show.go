@@ -27,7 +27,6 @@ func newProviderLine(p *openid.Provider) providerLine {
 }
 
 func providerList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the OpenID providers",
@@ -37,30 +36,24 @@ func providerList(a *command.App) *cobra.Command {
   foci provider ls
   # Print one JSON object per provider
   foci provider ls --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			all, err := openid.Store{Session: s}.All(c.Context())
-			if err != nil {
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, _ []string) error {
+		all, err := openid.Store{Session: s}.All(c.Context())
+		if err != nil {
+			return err
+		}
+		var rows [][]string
+		for _, p := range all {
+			rows = append(rows, []string{p.Name, p.Issuer, cmp.Or(p.ClientID, "-"), listOrDash(p.Audiences), strconv.Itoa(len(p.Rules))})
+			if err := a.Print(newProviderLine(p), func() error { return nil }); err != nil {
 				return err
 			}
-			var rows [][]string
-			for _, p := range all {
-				rows = append(rows, []string{p.Name, p.Issuer, cmp.Or(p.ClientID, "-"), listOrDash(p.Audiences), strconv.Itoa(len(p.Rules))})
-				if err := a.Print(newProviderLine(p), func() error { return nil }); err != nil {
-					return err
-				}
-			}
-			return tableUnlessJSON(a, "NAME ISSUER CLIENT-ID AUDIENCES RULES", rows)
-		})
-	}
-	r.Add(a, c)
-	return c
+		}
+		return tableUnlessJSON(a, "NAME ISSUER CLIENT-ID AUDIENCES RULES", rows)
+	})
 }
 
 func providerShow(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "show NAME",
 		Short: "Show the settings and rules of a provider",
@@ -70,18 +63,14 @@ func providerShow(a *command.App) *cobra.Command {
   foci provider show corp`,
 		Args: providerArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			p, err := openid.Store{Session: s}.Get(c.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			l := newProviderLine(p)
-			return a.Print(l, func() error { return a.Columns(l.rows()) })
-		})
-	}
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		p, err := openid.Store{Session: s}.Get(c.Context(), args[0])
+		if err != nil {
+			return err
+		}
+		l := newProviderLine(p)
+		return a.Print(l, func() error { return a.Columns(l.rows()) })
+	})
 }
 
 // rows returns a label and a value for each setting that is not empty.

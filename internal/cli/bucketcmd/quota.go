@@ -18,7 +18,7 @@ import (
 )
 
 func quotaCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "quota",
 		Short: "Limit all buckets whose names begin with a prefix",
 		Long: `Manage the quotas of tenants who create their own buckets. A quota limits the bytes, the objects and
@@ -31,15 +31,10 @@ These commands need an administrator credential.
   foci quota set acme- --bytes 1TiB --buckets 20
   # Show all quotas and their use
   foci quota ls`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(quotaSet(a), quotaList(a), quotaRemove(a))
-	return c
+	}, quotaSet(a), quotaList(a), quotaRemove(a))
 }
 
 func quotaSet(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "set PREFIX",
 		Short: "Set or change the quota of a prefix",
@@ -61,7 +56,14 @@ bucket then counts towards every quota that it matches.
   foci quota set acme- --buckets 0`,
 		Args: checkedArgs(cobra.ExactArgs(1), layout.CheckPrefix),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	f := c.Flags()
+	f.Bool("yes", false, "accept a prefix that overlaps the prefix of another quota")
+	f.Var(new(display.Size), "bytes", "maximum size of the objects, old versions and unfinished uploads, such as 1TiB; 0 means no limit")
+	f.Int64("objects", 0, "maximum number of objects and versions; 0 means no limit")
+	f.Int64("buckets", 0, "maximum number of buckets and file systems; 0 means no limit")
+	f.Var(new(objectlock.Maximum), "max-retention", "longest retention of object lock, such as 90d or 7y; 0 means no limit (default: 1y for a new quota)")
+	change.Bind(c, "bytes=bytes", "objects=objects", "buckets=buckets", "max-retention=max_retention")
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		if !slices.ContainsFunc([]string{"bytes", "objects", "buckets", "max-retention"}, c.Flags().Changed) {
 			return command.Usagef("nothing to change: give --bytes, --objects, --buckets or --max-retention")
 		}
@@ -75,20 +77,10 @@ bucket then counts towards every quota that it matches.
 			}
 			return printQuotas(ctx, a, cl, q.Name)
 		})
-	}
-	f := c.Flags()
-	f.Bool("yes", false, "accept a prefix that overlaps the prefix of another quota")
-	f.Var(new(display.Size), "bytes", "maximum size of the objects, old versions and unfinished uploads, such as 1TiB; 0 means no limit")
-	f.Int64("objects", 0, "maximum number of objects and versions; 0 means no limit")
-	f.Int64("buckets", 0, "maximum number of buckets and file systems; 0 means no limit")
-	f.Var(new(objectlock.Maximum), "max-retention", "longest retention of object lock, such as 90d or 7y; 0 means no limit (default: 1y for a new quota)")
-	change.Bind(c, "bytes=bytes", "objects=objects", "buckets=buckets", "max-retention=max_retention")
-	r.Add(a, c)
-	return c
+	})
 }
 
 func quotaList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the quotas of prefixes, and their use",
@@ -96,13 +88,10 @@ func quotaList(a *command.App) *cobra.Command {
 
   # Print one JSON object per quota
   foci quota ls --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, _ []string) error {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return printQuotas(ctx, a, cl) })
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 func printQuotas(ctx context.Context, a *command.App, cl *client.Client, prefixes ...string) error {
@@ -136,7 +125,6 @@ func usedOf[N ~int64](used, limit N) string {
 }
 
 func quotaRemove(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "rm PREFIX",
 		Short: "Remove the quota of a prefix",
@@ -146,14 +134,12 @@ func quotaRemove(a *command.App) *cobra.Command {
   foci quota rm acme-`,
 		Args: checkedArgs(cobra.ExactArgs(1), layout.CheckPrefix),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			if err := bucketlayout.RemovePrefixQuota(ctx, cl, args[0], command.Invocation()); err != nil {
 				return err
 			}
 			return a.Print(bucketlayout.PrefixQuota{Prefix: args[0]}, func() error { return a.Line("the quota of prefix %s was removed", args[0]) })
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }

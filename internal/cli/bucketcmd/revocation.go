@@ -18,7 +18,7 @@ import (
 )
 
 func revocationCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "revocation",
 		Short: "Revoke client credentials",
 		Long: `A revocation makes all nodes refuse a client. The cluster stores the revocations, so they survive a
@@ -30,11 +30,7 @@ If no administrator credential works, give the cluster key with --credential. It
   foci revocation add laptop
   # Undo a mistake
   foci revocation lift laptop --key /var/lib/foci/cluster.key`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(revocationAdd(a), revocationList(a), revocationLift(a))
-	return c
+	}, revocationAdd(a), revocationList(a), revocationLift(a))
 }
 
 // revocationLine is the JSON output of the subcommands for one entry. It has either a name or a serial number.
@@ -94,10 +90,10 @@ func printRevocations(a *command.App, verb string, entries []string) error {
 }
 
 func revocationAdd(a *command.App) *cobra.Command {
-	var r command.Remote
 	var serials []string
 	c := &cobra.Command{
 		Use:   "add NAME...",
+		Args:  cobra.ArbitraryArgs,
 		Short: "Revoke all credentials that have a name",
 		Long: `Revoke all present and future credentials that have the name, and their share links. The first line
 of a credential file shows the name. An S3 user or a derived key pair of that name is refused too.
@@ -108,7 +104,8 @@ Do not use --serial for a stolen credential, because a renewal changes the seria
   # Revoke the credentials of a stolen laptop
   foci revocation add laptop`,
 	}
-	c.RunE = func(c *cobra.Command, names []string) error {
+	c.Flags().StringArrayVar(&serials, "serial", nil, "revoke only the client certificate with this hexadecimal serial number; repeatable")
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, names []string) error {
 		entries, err := revocationEntries(names, serials)
 		if err != nil {
 			return err
@@ -124,10 +121,7 @@ Do not use --serial for a stolen credential, because a renewal changes the seria
 			}
 			return printRevocations(a, "revoked", entries)
 		})
-	}
-	c.Flags().StringArrayVar(&serials, "serial", nil, "revoke only the client certificate with this hexadecimal serial number; repeatable")
-	r.Add(a, c)
-	return c
+	})
 }
 
 func revocationList(a *command.App) *cobra.Command {
@@ -163,11 +157,11 @@ func revocationList(a *command.App) *cobra.Command {
 }
 
 func revocationLift(a *command.App) *cobra.Command {
-	var r command.Remote
 	var serials []string
 	var keyFile string
 	c := &cobra.Command{
 		Use:   "lift NAME... --key FILE",
+		Args:  cobra.ArbitraryArgs,
 		Short: "Accept a revoked client again",
 		Long: `Lift a revocation. All unexpired credentials that have the name work again, including a stolen one,
 so prefer a new credential with another name. Delete the client from the nodes' deny files first.
@@ -177,7 +171,9 @@ so prefer a new credential with another name. Delete the client from the nodes' 
   # Do so without an administrator credential
   foci revocation lift admin --key cluster.key --credential cluster.key`,
 	}
-	c.RunE = func(c *cobra.Command, names []string) error {
+	c.Flags().StringVar(&keyFile, "key", "", "file with the cluster key")
+	c.Flags().StringArrayVar(&serials, "serial", nil, "lift the revocation of this serial number; repeatable")
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, names []string) error {
 		entries, err := revocationEntries(names, serials)
 		if err != nil {
 			return err
@@ -192,11 +188,7 @@ so prefer a new credential with another name. Delete the client from the nodes' 
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			return liftRevocations(ctx, a, peer.Of(cl), key, entries)
 		})
-	}
-	c.Flags().StringVar(&keyFile, "key", "", "file with the cluster key")
-	c.Flags().StringArrayVar(&serials, "serial", nil, "lift the revocation of this serial number; repeatable")
-	r.Add(a, c)
-	return c
+	})
 }
 
 func liftRevocations(ctx context.Context, a *command.App, p *peer.Peer, key auth.Key, entries []string) error {

@@ -15,7 +15,7 @@ import (
 )
 
 func roleCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "role",
 		Short: "Manage the roles of single sign-on and temporary credentials",
 		Long: `A role is a set of rights that can be obtained for a limited time. People and programs get a role
@@ -28,11 +28,7 @@ These commands need an administrator credential.
   foci role add analysts --rights sales=r
   # Give the role to a group of the provider corp
   foci provider map corp analysts groups=analytics`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(roleAdd(a), roleSet(a), roleList(a), roleRemove(a))
-	return c
+	}, roleAdd(a), roleSet(a), roleList(a), roleRemove(a))
 }
 
 var roleArg = checkedArgs(cobra.ExactArgs(1), account.CheckRoleName)
@@ -107,7 +103,6 @@ type roleLine struct {
 }
 
 func roleList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the roles",
@@ -117,33 +112,27 @@ func roleList(a *command.App) *cobra.Command {
   foci role ls
   # Print one JSON object per role
   foci role ls --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			all, err := account.Roles{Session: s}.All(c.Context())
-			if err != nil {
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, _ []string) error {
+		all, err := account.Roles{Session: s}.All(c.Context())
+		if err != nil {
+			return err
+		}
+		var rows [][]string
+		for _, role := range all {
+			keys := command.FormatAge(cmp.Or(role.MaxKeyDuration, role.MaxDuration))
+			rows = append(rows, []string{role.Name, describeRights(role.Rights, role.Policies), command.FormatAge(role.MaxDuration), keys, listOrDash(role.Users)})
+			if err := a.Print(roleLine{role.Name, role.Rights, role.MaxDuration, role.Users, role.Created, role.MaxKeyDuration, role.Policies}, func() error { return nil }); err != nil {
 				return err
 			}
-			var rows [][]string
-			for _, role := range all {
-				keys := command.FormatAge(cmp.Or(role.MaxKeyDuration, role.MaxDuration))
-				rows = append(rows, []string{role.Name, describeRights(role.Rights, role.Policies), command.FormatAge(role.MaxDuration), keys, listOrDash(role.Users)})
-				if err := a.Print(roleLine{role.Name, role.Rights, role.MaxDuration, role.Users, role.Created, role.MaxKeyDuration, role.Policies}, func() error { return nil }); err != nil {
-					return err
-				}
-			}
-			return tableUnlessJSON(a, "NAME RIGHTS MAX-DURATION MAX-KEY-DURATION USERS", rows)
-		})
-	}
-	r.Add(a, c)
-	return c
+		}
+		return tableUnlessJSON(a, "NAME RIGHTS MAX-DURATION MAX-KEY-DURATION USERS", rows)
+	})
 }
 
 func listOrDash(list []string) string { return cmp.Or(strings.Join(list, ","), "-") }
 
 func roleRemove(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Remove a role and end its sessions",
@@ -154,18 +143,14 @@ two seconds. To use the name again, you need foci role add --take-over, which do
   foci role rm analysts`,
 		Args: roleArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			if err := (account.Roles{Session: s}).Remove(c.Context(), args[0]); err != nil {
-				return err
-			}
-			mapped, _ := account.Roles{Session: s}.Providers(c.Context(), args[0]) // The removal has succeeded, and foci role add checks the rules again.
-			for _, name := range mapped {
-				a.Message("provider %s still has rules for this role; remove them with foci provider unmap %[1]s %s", name, args[0])
-			}
-			return nil
-		})
-	}
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		if err := (account.Roles{Session: s}).Remove(c.Context(), args[0]); err != nil {
+			return err
+		}
+		mapped, _ := account.Roles{Session: s}.Providers(c.Context(), args[0]) // The removal has succeeded, and foci role add checks the rules again.
+		for _, name := range mapped {
+			a.Message("provider %s still has rules for this role; remove them with foci provider unmap %[1]s %s", name, args[0])
+		}
+		return nil
+	})
 }

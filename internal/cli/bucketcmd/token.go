@@ -14,7 +14,7 @@ import (
 )
 
 func tokenCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "token",
 		Short: "Manage the tokens of the HTTP API for administration",
 		Long: `A token lets a program manage buckets, users and policies over HTTP. Each node that has [console] in
@@ -26,11 +26,7 @@ These commands need an administrator credential. The API and the console cannot 
   foci token add terraform
   # Revoke the token
   foci token rm terraform`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(tokenAdd(a), tokenList(a), tokenRemove(a))
-	return c
+	}, tokenAdd(a), tokenList(a), tokenRemove(a))
 }
 
 // tokenLine is the output of foci token add --json and foci token ls --json for one token.
@@ -73,7 +69,6 @@ func tokenExpiry(text string, now time.Time) (expires time.Time, err error) {
 }
 
 func tokenAdd(a *command.App) *cobra.Command {
-	var r command.Remote
 	var readOnly bool
 	var lifetime string
 	c := &cobra.Command{
@@ -91,7 +86,9 @@ or objects.
   foci token add billing --read-only --expires 365d`,
 		Args: checkedArgs(cobra.ExactArgs(1), apitoken.CheckName),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	c.Flags().BoolVar(&readOnly, "read-only", false, "allow only GET requests")
+	c.Flags().StringVar(&lifetime, "expires", "90d", "when the token expires: a duration such as 30d, or a time")
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		expires, err := tokenExpiry(lifetime, time.Now())
 		if err != nil {
 			return err
@@ -108,15 +105,10 @@ or objects.
 				return err
 			})
 		})
-	}
-	c.Flags().BoolVar(&readOnly, "read-only", false, "allow only GET requests")
-	c.Flags().StringVar(&lifetime, "expires", "90d", "when the token expires: a duration such as 30d, or a time")
-	r.Add(a, c)
-	return c
+	})
 }
 
 func tokenList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the tokens",
@@ -125,30 +117,24 @@ foci revocation.
 
   # List all tokens
   foci token ls`,
-		Args: command.UsageArgs(cobra.NoArgs),
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			set, err := apitoken.Store{Session: s}.Load(c.Context())
-			if err != nil {
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, _ []string) error {
+		set, err := apitoken.Store{Session: s}.Load(c.Context())
+		if err != nil {
+			return err
+		}
+		var rows [][]string
+		for i := 0; set != nil && i < len(set.Tokens); i++ {
+			l := newTokenLine(&set.Tokens[i], "")
+			if err := a.Print(l, func() error { rows = append(rows, l.row()); return nil }); err != nil {
 				return err
 			}
-			var rows [][]string
-			for i := 0; set != nil && i < len(set.Tokens); i++ {
-				l := newTokenLine(&set.Tokens[i], "")
-				if err := a.Print(l, func() error { rows = append(rows, l.row()); return nil }); err != nil {
-					return err
-				}
-			}
-			return tableUnlessJSON(a, "NAME ACCESS CREATED EXPIRES ~PRINCIPAL", rows)
-		})
-	}
-	r.Add(a, c)
-	return c
+		}
+		return tableUnlessJSON(a, "NAME ACCESS CREATED EXPIRES ~PRINCIPAL", rows)
+	})
 }
 
 func tokenRemove(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Revoke a token",
@@ -159,11 +145,7 @@ change that has already begun is completed. The users and keys that the token ha
   foci token rm billing`,
 		Args: checkedArgs(cobra.ExactArgs(1), apitoken.CheckName),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return apitoken.Store{Session: s}.Remove(c.Context(), args[0])
-		})
-	}
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		return apitoken.Store{Session: s}.Remove(c.Context(), args[0])
+	})
 }

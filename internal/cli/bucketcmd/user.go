@@ -17,7 +17,7 @@ import (
 )
 
 func userCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "user",
 		Short: "Manage S3 users and their secret keys",
 		Long: `S3 users are stored in the cluster. A user's access key is the user's name, which can be an e-mail
@@ -33,11 +33,7 @@ To give an application its own key pair with fewer rights, see foci access-key.
   foci user add alice --rights photos=rw --credential admin.credential
   # Rotate the user's secret key
   foci user rotate-secret alice`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(userAdd(a), userSet(a), userSwitch(a, true), userSwitch(a, false), userKey(a), userList(a), userRemove(a))
-	return c
+	}, userAdd(a), userSet(a), userSwitch(a, true), userSwitch(a, false), userKey(a), userList(a), userRemove(a))
 }
 
 // userArg accepts exactly one argument, a valid user name.
@@ -74,7 +70,6 @@ func printPair(a *command.App, p account.Pair) error {
 }
 
 func userAdd(a *command.App) *cobra.Command {
-	var r command.Remote
 	var secret secretFlag
 	c := &cobra.Command{
 		Use:   "add NAME",
@@ -99,25 +94,23 @@ to that name. With --take-over, the new user gets the name and that access.
   foci user add moved --rights photos=rw --secret - <former-secret`,
 		Args: userArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	addUserFlags(c, "rights of the user (default: none)")
+	c.Flags().Bool("take-over", false, "accept the name of a removed user, with the access that is still granted to that name")
+	secret.add(c)
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		key, err := secret.read(a)
 		if err != nil {
 			return err
 		}
 		q := change.Request{In: declare.Users, Action: declare.Create, Name: args[0], Settings: declare.Settings{"secret": declare.Secret(key)}, RiskFlag: "take-over"}
-		if err := q.Run(c, a, &r); err != nil {
+		if err := q.Run(c, a, r); err != nil {
 			return err
 		}
 		if !slices.ContainsFunc([]string{"rights", "policy", "user-group"}, c.Flags().Changed) {
 			a.Message("user %[1]s has no rights yet; grant access with foci user set %[1]s --rights BUCKET=rw, or with foci policy attach POLICY --user %[1]s", args[0])
 		}
 		return printPair(a, account.Pair{AccessKey: args[0], SecretKey: key})
-	}
-	addUserFlags(c, "rights of the user (default: none)")
-	c.Flags().Bool("take-over", false, "accept the name of a removed user, with the access that is still granted to that name")
-	secret.add(c)
-	r.Add(a, c)
-	return c
+	})
 }
 
 // addUserFlags adds the flags that foci user add and set share.
@@ -156,7 +149,6 @@ type userLine struct {
 }
 
 func userList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the S3 users",
@@ -167,50 +159,44 @@ their newest key.
   foci user ls
   # Print one JSON object per user
   foci user ls --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			var rows [][]string
-			for u, err := range (account.Users{Session: s}).All(c.Context()) {
-				if err != nil {
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, _ []string) error {
+		var rows [][]string
+		for u, err := range (account.Users{Session: s}).All(c.Context()) {
+			if err != nil {
+				return err
+			}
+			now := time.Now()
+			l := userLine{u.Name, u.Rights, len(u.ValidSecrets(now)), u.Secrets[0].Made, u.PreviousUntil(now), u.Policies, u.Groups, u.Disabled, u.Held}
+			if a.JSON {
+				if err := a.Print(l, nil); err != nil {
 					return err
 				}
-				now := time.Now()
-				l := userLine{u.Name, u.Rights, len(u.ValidSecrets(now)), u.Secrets[0].Made, u.PreviousUntil(now), u.Policies, u.Groups, u.Disabled, u.Held}
-				if a.JSON {
-					if err := a.Print(l, nil); err != nil {
-						return err
-					}
-					continue
-				}
-				shown := describeRights(l.Rights, l.Policies)
-				if len(l.Groups) > 0 {
-					shown = strings.TrimPrefix(shown+" and user group "+listOrDash(l.Groups), "- and ")
-				}
-				if l.Disabled {
-					shown += " (disabled)"
-				} else if l.Held {
-					shown += " (off until foci confirm-restore)"
-				}
-				secrets := strconv.Itoa(l.Secrets)
-				if !l.PreviousUntil.IsZero() {
-					secrets += " (previous until " + command.FormatTime(l.PreviousUntil) + ")"
-				}
-				rows = append(rows, []string{l.Name, shown, secrets, command.FormatTime(l.Renewed)})
+				continue
 			}
-			if a.JSON {
-				return nil
+			shown := describeRights(l.Rights, l.Policies)
+			if len(l.Groups) > 0 {
+				shown = strings.TrimPrefix(shown+" and user group "+listOrDash(l.Groups), "- and ")
 			}
-			return a.Table("NAME RIGHTS SECRETS RENEWED", rows)
-		})
-	}
-	r.Add(a, c)
-	return c
+			if l.Disabled {
+				shown += " (disabled)"
+			} else if l.Held {
+				shown += " (off until foci confirm-restore)"
+			}
+			secrets := strconv.Itoa(l.Secrets)
+			if !l.PreviousUntil.IsZero() {
+				secrets += " (previous until " + command.FormatTime(l.PreviousUntil) + ")"
+			}
+			rows = append(rows, []string{l.Name, shown, secrets, command.FormatTime(l.Renewed)})
+		}
+		if a.JSON {
+			return nil
+		}
+		return a.Table("NAME RIGHTS SECRETS RENEWED", rows)
+	})
 }
 
 func userRemove(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Remove an S3 user",
@@ -223,15 +209,11 @@ name again, you need foci user add --take-over.
   foci user rm alice`,
 		Args: userArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			if err := (account.Users{Session: s}).Remove(c.Context(), args[0]); err != nil {
-				return err
-			}
-			warnOfEndedLogs(c.Context(), a, s, args[0])
-			return nil
-		})
-	}
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		if err := (account.Users{Session: s}).Remove(c.Context(), args[0]); err != nil {
+			return err
+		}
+		warnOfEndedLogs(c.Context(), a, s, args[0])
+		return nil
+	})
 }

@@ -27,8 +27,6 @@ These commands need an administrator credential. For the groups of backends, see
   foci user-group add sales --policy sales-data
   # Make two users its members
   foci user-group join sales ann bob`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(userGroupAdd(a), userGroupSet(a), userGroupMembership(a, true), userGroupMembership(a, false),
 		userGroupSwitch(a, true), userGroupSwitch(a, false), userGroupList(a), userGroupRemove(a))
@@ -168,7 +166,6 @@ func (l *userGroupLine) row() []string {
 }
 
 func userGroupList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the user groups",
@@ -178,35 +175,29 @@ func userGroupList(a *command.App) *cobra.Command {
   foci user-group ls
   # Print one JSON object per user group
   foci user-group ls --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			groups := account.UserGroups{Session: s}
-			all, err := groups.All(c.Context())
-			if err != nil {
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, _ []string) error {
+		groups := account.UserGroups{Session: s}
+		all, err := groups.All(c.Context())
+		if err != nil {
+			return err
+		}
+		members, err := groups.Members(c.Context(), nil)
+		if err != nil {
+			return err
+		}
+		var rows [][]string
+		for _, g := range all {
+			l := userGroupLine{g.Name, g.Policies, members[g.Name], g.Disabled, g.Held, g.Damaged}
+			if err := a.Print(l, func() error { rows = append(rows, l.row()); return nil }); err != nil {
 				return err
 			}
-			members, err := groups.Members(c.Context(), nil)
-			if err != nil {
-				return err
-			}
-			var rows [][]string
-			for _, g := range all {
-				l := userGroupLine{g.Name, g.Policies, members[g.Name], g.Disabled, g.Held, g.Damaged}
-				if err := a.Print(l, func() error { rows = append(rows, l.row()); return nil }); err != nil {
-					return err
-				}
-			}
-			return tableUnlessJSON(a, "NAME STATE POLICIES MEMBERS", rows)
-		})
-	}
-	r.Add(a, c)
-	return c
+		}
+		return tableUnlessJSON(a, "NAME STATE POLICIES MEMBERS", rows)
+	})
 }
 
 func userGroupRemove(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Remove a user group without members",
@@ -216,11 +207,7 @@ func userGroupRemove(a *command.App) *cobra.Command {
   foci user-group rm sales`,
 		Args: userGroupArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return account.UserGroups{Session: s}.Remove(c.Context(), args[0])
-		})
-	}
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		return account.UserGroups{Session: s}.Remove(c.Context(), args[0])
+	})
 }

@@ -14,7 +14,6 @@ import (
 )
 
 func userKey(a *command.App) *cobra.Command {
-	var r command.Remote
 	var secret secretFlag
 	var grace time.Duration
 	var only, revokeAll, removeRules bool
@@ -37,7 +36,12 @@ rules and access logs that use the user's rights. They continue, unless you add 
   foci user rotate-secret alice --revoke-all`,
 		Args: userArg,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	command.DurationVar(c.Flags(), &grace, "grace", account.DefaultGrace, "time for which the previous key stays valid")
+	c.Flags().BoolVar(&only, "only", false, "revoke the previous key at once")
+	c.Flags().BoolVar(&revokeAll, "revoke-all", false, "revoke the previous key at once, and remove the user's named keys")
+	c.Flags().BoolVar(&removeRules, "remove-rules", false, "with --revoke-all, also remove the user's notification rules and access logs")
+	secret.add(c)
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		switch {
 		case grace < 0:
 			return command.Usagef("--grace is negative: want a duration such as 12h or 7d")
@@ -70,14 +74,7 @@ rules and access logs that use the user's rights. They continue, unless you add 
 			reportDeliveries(a, all, removeRules && err == nil)
 			return delivery.Unfinished(err)
 		})
-	}
-	command.DurationVar(c.Flags(), &grace, "grace", account.DefaultGrace, "time for which the previous key stays valid")
-	c.Flags().BoolVar(&only, "only", false, "revoke the previous key at once")
-	c.Flags().BoolVar(&revokeAll, "revoke-all", false, "revoke the previous key at once, and remove the user's named keys")
-	c.Flags().BoolVar(&removeRules, "remove-rules", false, "with --revoke-all, also remove the user's notification rules and access logs")
-	secret.add(c)
-	r.Add(a, c)
-	return c
+	})
 }
 
 // reportRotation says which keys still work after a rotation.

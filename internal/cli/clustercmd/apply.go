@@ -215,7 +215,6 @@ This command needs an administrator credential.
 
   # Save the present state
   foci export >cluster.yaml`,
-		Args: command.UsageArgs(cobra.NoArgs),
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {

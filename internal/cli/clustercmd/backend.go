@@ -18,7 +18,7 @@ import (
 )
 
 func backendCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:     "backend",
 		Aliases: []string{"disk"},
 		Short:   "Add, remove and resize the disks that store objects (also: foci disk)",
@@ -33,11 +33,7 @@ prefix of its ID.
   foci backend add n2 --dir /disk2/foci --wait
   # Preview the removal of a backend
   foci backend remove 3f1c --dry-run`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(backendList(a), backendAdd(a), backendRemove(a), backendLimit(a), backendWeight(a), backendIDs(a), backendCancel(a), backendLost(a), backendRefill(a))
-	return c
+	}, backendList(a), backendAdd(a), backendRemove(a), backendLimit(a), backendWeight(a), backendIDs(a), backendCancel(a), backendLost(a), backendRefill(a))
 }
 
 func backendList(a *command.App) *cobra.Command {
@@ -135,7 +131,6 @@ has no [[backend]] entries, the backend is created inside the node's directory.
   foci backend add n2 --group 2 --dir /disk2/foci
   # Give the disk twice the default weight, and wait until its data has arrived
   foci backend add n2 --group 2 --dir /disk2/foci --weight 200 --wait`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(_ context.Context, _ *client.Client, l *topology.LayoutStatus, args []string) (*topology.Request, error) {
 		disk, err := flags.disk(l, dir)
 		if err != nil {
@@ -202,7 +197,6 @@ remaining disks are too few for a bucket, or have too little room.
   foci backend remove 3f1c --dry-run
   # Remove the backend without a prompt, and wait until it is gone
   foci backend remove 3f1c --yes --wait`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(_ context.Context, _ *client.Client, l *topology.LayoutStatus, args []string) (*topology.Request, error) {
 		return topology.RemoveBackend(l, args[0])
 	})
@@ -217,7 +211,6 @@ its weight.
 
   # Set half the default weight, and wait until the objects have moved
   foci backend weight 3f1c 50 --wait`,
-		Args: command.UsageArgs(cobra.ExactArgs(2)),
 	}, func(b *topology.LayoutBackend, q *topology.Request, args []string) error {
 		var w weightFlag
 		if err := w.Set(args[0]); err != nil {
@@ -238,7 +231,6 @@ happen to be on one disk. The backend's share stays the same.
 
   # Preview what would move
   foci backend ids 3f1c --dry-run`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(b *topology.LayoutBackend, q *topology.Request, _ []string) error {
 		q.Redraw = []foci.BackendID{b.ID}
 		return nil
@@ -258,7 +250,6 @@ removed, the node stays too.
 
   # Cancel the move to backend 3f1c
   foci backend cancel 3f1c`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(b *topology.LayoutBackend, q *topology.Request, _ []string) error {
 		q.Cancel = b.ID
 		return nil
@@ -284,7 +275,6 @@ If too few of the other replicas respond, use foci node remove --accept-loss.
   foci backend lost 3f1c --dry-run
   # Declare the backend lost, and wait until the takeover has finished
   foci backend lost 3f1c --yes --wait`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(b *topology.LayoutBackend, q *topology.Request, _ []string) error {
 		q.GiveUp = b.ID
 		q.Warning = fmt.Sprintf("this declares backend %s of node %s permanently lost", b.ID.Short(), b.Name)
@@ -316,7 +306,6 @@ replace newer content.
   foci backend refill 3f1c --dry-run
   # Refill the backend without a prompt, and wait until it is complete
   foci backend refill 3f1c --yes --wait`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(b *topology.LayoutBackend, q *topology.Request, _ []string) error {
 		q.Refill, q.AcceptLoss, q.Merge = b.ID, accept, merge
 		q.Warning = fmt.Sprintf("this abandons the previous directory of backend %s of node %s", b.ID.Short(), b.Name)

@@ -57,7 +57,6 @@ is at or above its limit. This command needs automatic placement.
   foci backend limit 3f1c 2TB --wait
   # Use the whole disk
   foci backend limit 3f1c none`,
-		Args: command.UsageArgs(cobra.ExactArgs(2)),
 	}, func(b *topology.LayoutBackend, q *topology.Request, args []string) error {
 		limit, err := layout.ParseLimit(args[0])
 		if err != nil {

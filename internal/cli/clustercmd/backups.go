@@ -34,8 +34,6 @@ To restore a backup, use foci restore.
   foci backups ls /mnt/backup/repo
   # Get one object back without the cluster
   foci backups extract /mnt/backup/repo docs/plan.txt .`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(
 		backupsCreateCommand(a), backupsStatusCommand(a), backupsVerifyCommand(a), backupsListCommand(a), backupsDiffCommand(a),
@@ -162,7 +160,6 @@ func backupsRemoveCommand(a *command.App) *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{
 		Use: "rm LOCATION [ID...]", Aliases: []string{"remove"}, Short: "Remove backups and free their space", Long: backupsRemoveHelp,
-		Args: command.UsageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			if err := checkLocation(args[0]); err != nil {
 				return err

@@ -33,7 +33,6 @@ func backupsDiffCommand(a *command.App) *cobra.Command {
 	var path string
 	c := &cobra.Command{
 		Use: "diff LOCATION [OLD [NEW]]", Short: "List the objects and files that differ between two backups", Long: backupsDiffHelp,
-		Args: command.UsageArgs(cobra.RangeArgs(1, 3)),
 		RunE: func(c *cobra.Command, args []string) error {
 			if slices.Contains(args[1:], "") {
 				return command.Usagef("an ID is empty: want an ID from foci backups ls")

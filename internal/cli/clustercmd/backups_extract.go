@@ -46,7 +46,6 @@ func backupsExtractCommand(a *command.App) *cobra.Command {
 	var customerKeyFile string
 	c := &cobra.Command{
 		Use: "extract LOCATION BUCKET[/PATH] TARGET", Short: "Copy objects or files from a backup to a local path", Long: backupsExtractHelp,
-		Args: command.UsageArgs(cobra.ExactArgs(3)),
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			if err := cmp.Or(checkLocation(args[0]), f.setPath(args[1]), command.CheckLocalPath("TARGET", args[2])); err != nil {
 				return err

@@ -188,7 +188,6 @@ func scheduleAdd(a *command.App) *cobra.Command {
 	var o scheduleFlags
 	c := &cobra.Command{
 		Use: "add NAME LOCATION", Short: "Start to make backups regularly", Long: scheduleAddHelp,
-		Args: command.UsageArgs(cobra.ExactArgs(2)),
 		RunE: func(c *cobra.Command, args []string) error {
 			if _, err := backups.ParseRepository(args[1]); err != nil {
 				return command.Usage(err)
@@ -238,7 +237,6 @@ func restoreNeeds(j *job.Job, isPlain bool) string {
 // namedSchedule completes a command whose only argument is the name of a schedule.
 func namedSchedule(a *command.App, c *cobra.Command, do func(ctx context.Context, admin backups.Admin, name string) (job.Status, error), happened func(*backupplan.Report) string) *cobra.Command {
 	var r command.Remote
-	c.Args = command.UsageArgs(cobra.ExactArgs(1))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			admin := schedulesOf(cl)

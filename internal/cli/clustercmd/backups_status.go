@@ -76,7 +76,6 @@ func printReports(a *command.App, reports []backupplan.Report, header string, ro
 }
 
 func backupsForgetCommand(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use: "forget LOCATION", Short: "Stop reporting on a repository, and accept its loss", Args: locationArg,
 		Long: `The cluster remembers each repository that it is backed up to. If a repository has vanished, for example
@@ -88,33 +87,31 @@ command deletes no backup.
 
   # Let the next backup begin a new repository on a new backup disk
   foci backups forget /mnt/backup/repo`,
-		RunE: func(c *cobra.Command, args []string) error {
-			at, err := backups.ParseRepository(args[0])
-			if err != nil && at.Dir != "" {
-				at.Dir, err = filepath.Abs(at.Dir)
-			}
-			if err != nil {
-				return command.Usage(err)
-			}
-			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-				schedules, err := schedulesOf(cl).Forget(ctx, at.String())
-				if err != nil {
-					return err
-				}
-				result := struct {
-					Forgotten string   `json:"forgotten"`
-					Schedules []string `json:"schedules,omitempty"`
-				}{at.String(), schedules}
-				return a.Print(result, func() error {
-					text := "forgot the repository " + command.Printable(at.String())
-					if len(schedules) > 0 {
-						text += "; these schedules still write to that location: " + command.Printable(strings.Join(schedules, ", "))
-					}
-					return a.Line("%s", text)
-				})
-			})
-		},
 	}
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		at, err := backups.ParseRepository(args[0])
+		if err != nil && at.Dir != "" {
+			at.Dir, err = filepath.Abs(at.Dir)
+		}
+		if err != nil {
+			return command.Usage(err)
+		}
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			schedules, err := schedulesOf(cl).Forget(ctx, at.String())
+			if err != nil {
+				return err
+			}
+			result := struct {
+				Forgotten string   `json:"forgotten"`
+				Schedules []string `json:"schedules,omitempty"`
+			}{at.String(), schedules}
+			return a.Print(result, func() error {
+				text := "forgot the repository " + command.Printable(at.String())
+				if len(schedules) > 0 {
+					text += "; these schedules still write to that location: " + command.Printable(strings.Join(schedules, ", "))
+				}
+				return a.Line("%s", text)
+			})
+		})
+	})
 }

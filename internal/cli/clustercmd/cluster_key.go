@@ -42,12 +42,9 @@ several machines, run all commands on one machine, and copy the file to every ot
   foci cluster-key recover --old-key old/cluster.key`
 
 func clusterKeyCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use: "cluster-key", Short: "Rotate the cluster key", Long: clusterKeyHelp, Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(clusterKeyAdd(a), clusterKeyPromote(a), clusterKeyRetire(a), clusterKeyRecover(a))
-	return c
+	}, clusterKeyAdd(a), clusterKeyPromote(a), clusterKeyRetire(a), clusterKeyRecover(a))
 }
 
 // keyFile is the file that the subcommands of foci cluster-key change.
@@ -86,7 +83,6 @@ func (f *keyFile) checkSecondKey(wantNew bool) error {
 // changeKeys completes a subcommand. The function change edits the keys, and returns the message for the operator.
 func changeKeys(a *command.App, c *cobra.Command, change func(context.Context, *keyFile) (string, error)) *cobra.Command {
 	var f keyFile
-	c.Args = command.UsageArgs(cobra.NoArgs)
 	c.Flags().StringVar(&f.Path, "key", "", "the node's file with the cluster key (default: as for foci serve DISK)")
 	c.RunE = func(c *cobra.Command, _ []string) (err error) {
 		if f.Path == "" {

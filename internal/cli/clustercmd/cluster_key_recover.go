@@ -46,7 +46,6 @@ func clusterKeyRecover(a *command.App) *cobra.Command {
 	var q keyRecovery
 	c := &cobra.Command{
 		Use: "recover [LOCATION]", Short: "Recover secrets and credentials with a former cluster key", Long: clusterKeyRecoverHelp,
-		Args: command.UsageArgs(cobra.MaximumNArgs(1)),
 	}
 	c.Flags().StringVar(&q.out, "out", "", "only write the keys from LOCATION to this `directory`")
 	c.RunE = func(c *cobra.Command, args []string) error {

@@ -45,7 +45,6 @@ Except with --status, the command needs an administrator credential.
   foci compact --wait
   # Start compaction on all nodes, and print only the report of n2 as JSON
   foci compact --node n2 --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return s.withClient(c, func(ctx context.Context, cl *client.Client) error { return runCompact(ctx, a, cl, &s) })
 		},

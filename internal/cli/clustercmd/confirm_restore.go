@@ -51,7 +51,6 @@ func confirmRestoreCommand(a *command.App) *cobra.Command {
 	q := &confirmRestore{a: a, oldKey: oldKeyStep{a: a, remote: &r}}
 	c := &cobra.Command{
 		Use: "confirm-restore", Short: "Switch on restored access, lifecycle rules and jobs", Long: confirmRestoreHelp,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			q.isAnswered = q.yes || c.Flags().Changed("original-gone")
 			return r.Session(c.Context(), a, func(s *client.Session) error { return q.run(c.Context(), s) })

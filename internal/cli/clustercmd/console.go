@@ -51,7 +51,6 @@ address that the certificate lists.
   foci console --credential viewer.credential
   # Serve the console to other machines
   foci console --listen 0.0.0.0:9443 --tls-cert console.pem --tls-key console.key`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if (certFile == "") != (keyFile == "") {
 				return command.Usagef("--tls-cert and --tls-key must be given together")

@@ -53,7 +53,6 @@ func containerCommand(a *command.App) *cobra.Command {
 		Use:   "container",
 		Short: "Run one node that environment variables configure",
 		Long:  containerHelp,
-		Args:  command.UsageArgs(cobra.NoArgs),
 
 		PreRunE: requireServerPlatform,
 		RunE:    func(c *cobra.Command, _ []string) error { return runContainer(c.Context(), a, dir) },
@@ -83,7 +82,6 @@ SIGTERM, for at most the chart's holdSeconds.
 
   # Run the node, as the chart's StatefulSet does
   foci pod --dir=/var/lib/foci`,
-		Args: command.UsageArgs(cobra.NoArgs),
 
 		PreRunE: requireServerPlatform,
 		RunE:    func(c *cobra.Command, _ []string) error { return runPod(c.Context(), a, dir) },

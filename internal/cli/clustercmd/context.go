@@ -12,7 +12,7 @@ import (
 )
 
 func contextCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "context",
 		Short: "Save connection settings for clusters, and switch between them",
 		Long: `A context is a named set of connection settings for a cluster: the nodes to contact, a credential
@@ -29,11 +29,7 @@ nodes are down.
   foci context use prod
   # List the contexts
   foci context ls`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(contextAdd(a), contextList(a), contextShow(a), contextUse(a), contextRemove(a))
-	return c
+	}, contextAdd(a), contextList(a), contextShow(a), contextUse(a), contextRemove(a))
 }
 
 func contextAdd(a *command.App) *cobra.Command {
@@ -75,7 +71,6 @@ func contextList(a *command.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
 		Short: "List the contexts; * marks the selected one",
-		Args:  command.UsageArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {
 			all, err := contexts.Load(a.Host())
 			if err != nil {
@@ -100,7 +95,6 @@ func contextShow(a *command.App) *cobra.Command {
 	return &cobra.Command{
 		Use:               "show [NAME]",
 		Short:             "Print the named or selected context as JSON",
-		Args:              command.UsageArgs(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.CompleteContexts,
 		RunE: func(_ *cobra.Command, args []string) error {
 			all, err := contexts.Load(a.Host())
@@ -121,7 +115,6 @@ func contextUse(a *command.App) *cobra.Command {
 	return &cobra.Command{
 		Use:               "use NAME",
 		Short:             "Select a context",
-		Args:              command.UsageArgs(cobra.ExactArgs(1)),
 		ValidArgsFunction: a.CompleteContexts,
 		RunE: func(_ *cobra.Command, args []string) error {
 			return contexts.Change(a.Host(), func(all *contexts.All) error {
@@ -139,7 +132,6 @@ func contextRemove(a *command.App) *cobra.Command {
 	return &cobra.Command{
 		Use:               "rm NAME",
 		Short:             "Remove a context without affecting its cluster",
-		Args:              command.UsageArgs(cobra.ExactArgs(1)),
 		ValidArgsFunction: a.CompleteContexts,
 		RunE: func(_ *cobra.Command, args []string) error {
 			return contexts.Change(a.Host(), func(all *contexts.All) error {

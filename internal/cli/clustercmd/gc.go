@@ -48,7 +48,6 @@ holds garbage.
   foci gc --wait
   # Also abort the uploads that began more than a day ago
   foci gc --abort-uploads 24h`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if s.abort = c.Flags().Changed("abort-uploads"); s.abortAge < 0 {
 				return command.Usagef("--abort-uploads %v: the age must not be negative", s.abortAge)

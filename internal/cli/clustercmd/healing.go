@@ -122,7 +122,6 @@ func printMaintenance(a *command.App, all []topology.Maintenance) (err error) {
 // healingChangeCommand turns c into a command that applies a change to the policy. The function change builds the change.
 func healingChangeCommand(a *command.App, c *cobra.Command, change func() (topology.HealingChange, error)) *cobra.Command {
 	var r command.Remote
-	c.Args = command.UsageArgs(cobra.NoArgs)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		q, err := change()
 		if err != nil {

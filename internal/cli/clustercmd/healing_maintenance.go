@@ -12,7 +12,7 @@ import (
 )
 
 func maintenanceCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "maintenance",
 		Short: "Suspend automatic healing during planned work",
 		Long: `Suspend automatic healing for one node or for the whole cluster, so that planned work does not start a
@@ -23,15 +23,10 @@ can spare the node; use foci node can-stop for that. foci healing shows the rema
   foci maintenance start n2 --for 4h
   # End all maintenance early
   foci maintenance end`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(maintenanceStart(a), maintenanceEnd(a))
-	return c
+	}, maintenanceStart(a), maintenanceEnd(a))
 }
 
 func maintenanceStart(a *command.App) *cobra.Command {
-	var r command.Remote
 	var length time.Duration
 	c := &cobra.Command{
 		Use:   "start [NODE] --for DURATION",
@@ -47,30 +42,27 @@ delay has passed, healing starts at once.
   # Suspend healing everywhere while a switch is replaced
   foci maintenance start --for 90m`,
 		Args: command.UsageArgs(cobra.MaximumNArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			if length <= 0 {
-				return command.Usagef("give the length of the maintenance with --for, such as --for 2h")
-			}
-			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-				o, name, err := maintenanceOptions(ctx, cl, args)
-				if err != nil {
-					return err
-				}
-				if err := topology.StartMaintenance(ctx, cl, length, o); err != nil {
-					return err
-				}
-				m := topology.Maintenance{Node: name, Remaining: length}
-				return a.Print(m, func() error { return a.Line("%s is in maintenance for %v", maintenanceSubject(name), length) })
-			})
-		},
 	}
 	command.DurationVar(c.Flags(), &length, "for", 0, "time after which the maintenance expires, at most 30 days")
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		if length <= 0 {
+			return command.Usagef("give the length of the maintenance with --for, such as --for 2h")
+		}
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			o, name, err := maintenanceOptions(ctx, cl, args)
+			if err != nil {
+				return err
+			}
+			if err := topology.StartMaintenance(ctx, cl, length, o); err != nil {
+				return err
+			}
+			m := topology.Maintenance{Node: name, Remaining: length}
+			return a.Print(m, func() error { return a.Line("%s is in maintenance for %v", maintenanceSubject(name), length) })
+		})
+	})
 }
 
 func maintenanceEnd(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "end [NODE]",
 		Short: "End a maintenance before it expires",
@@ -82,31 +74,28 @@ It needs an administrator credential.
   foci maintenance end n2
   # End all maintenance
   foci maintenance end`,
-		Args: command.UsageArgs(cobra.MaximumNArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-				o, _, err := maintenanceOptions(ctx, cl, args)
-				if err != nil {
-					return err
-				}
-				if err := topology.EndMaintenance(ctx, cl, o); err != nil {
-					return err
-				}
-				s, err := topology.Healing(ctx, cl)
-				if err != nil {
-					return err
-				}
-				return a.Print(s, func() error {
-					if len(s.Maintenance) == 0 {
-						return a.Line("no maintenance is in effect")
-					}
-					return printMaintenance(a, s.Maintenance)
-				})
-			})
-		},
 	}
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			o, _, err := maintenanceOptions(ctx, cl, args)
+			if err != nil {
+				return err
+			}
+			if err := topology.EndMaintenance(ctx, cl, o); err != nil {
+				return err
+			}
+			s, err := topology.Healing(ctx, cl)
+			if err != nil {
+				return err
+			}
+			return a.Print(s, func() error {
+				if len(s.Maintenance) == 0 {
+					return a.Line("no maintenance is in effect")
+				}
+				return printMaintenance(a, s.Maintenance)
+			})
+		})
+	})
 }
 
 // maintenanceOptions resolves the optional argument NODE. It also returns the node's name, which is empty for the cluster.

@@ -40,8 +40,6 @@ objects. Use foci backend and foci node to change the layout while the cluster r
   foci layout export > layout.json
   # Preview a recovery after most keepers were lost
   foci layout recover --dry-run`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(layoutShow(a), layoutPlacement(a), layoutReplicas(a), layoutGroups(a), layoutErasure(a), layoutCompression(a))
 	c.AddCommand(layoutSpread(a), layoutHistory(a), layoutExport(a), layoutRecover(a))

@@ -34,7 +34,6 @@ func layoutCompression(a *command.App) *cobra.Command {
 		Use:   "compression [SETTING]",
 		Short: "Show or set the compression of new buckets",
 		Long:  layoutCompressionHelp,
-		Args:  command.UsageArgs(cobra.MaximumNArgs(1)),
 	}
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		var setting client.Compression

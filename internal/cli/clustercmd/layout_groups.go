@@ -41,7 +41,6 @@ func layoutGroups(a *command.App) *cobra.Command {
 		Use:   "groups [GROUPS]",
 		Short: "Change the default groups, and with them the number of replicas",
 		Long:  layoutGroupsHelp,
-		Args:  command.UsageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 0 && q.Cancel:

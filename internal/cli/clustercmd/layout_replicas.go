@@ -31,7 +31,6 @@ func layoutReplicas(a *command.App) *cobra.Command {
 		Use:   "replicas [NUMBER]",
 		Short: "Show or change the default number of replicas",
 		Long:  layoutReplicasHelp,
-		Args:  command.UsageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 0:

@@ -41,7 +41,6 @@ func layoutSpread(a *command.App) *cobra.Command {
 		Use:   "spread",
 		Short: "Move nodes to other groups, so that the buckets survive the loss of a machine",
 		Long:  spreadHelp,
-		Args:  command.UsageArgs(cobra.NoArgs),
 		RunE:  func(c *cobra.Command, _ []string) error { return s.WithClient(c.Context(), s.run) },
 	}
 	s.add(a, c)

@@ -14,7 +14,7 @@ import (
 )
 
 func nodeCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "node",
 		Short: "List, add, drain and remove nodes",
 		Long: `A node joins the cluster when you start it with foci serve --seed. It stores no objects until you
@@ -30,11 +30,7 @@ add it to the layout with foci node add.
   foci node remove d --wait
   # Check whether the cluster can spare node d during a reboot
   foci node can-stop d`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(nodeList(a), nodeAdd(a), nodeDrain(a), nodeRemove(a), nodeCanStop(a), bucketcmd.NodeCertificateCommand(a))
-	return c
+	}, nodeList(a), nodeAdd(a), nodeDrain(a), nodeRemove(a), nodeCanStop(a), bucketcmd.NodeCertificateCommand(a))
 }
 
 func nodeAdd(a *command.App) *cobra.Command {
@@ -59,7 +55,6 @@ If the cluster encrypts data, start the node with a copy of the master key file.
   foci node add 10.0.0.20 --name d --dir /disk1/foci --dir /disk2/foci
   # With manual placement, name a group
   foci node add 10.0.0.20 --name d --group 1 --wait`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(ctx context.Context, cl *client.Client, l *topology.LayoutStatus, args []string) (*topology.Request, error) {
 		disk, err := flags.disk(l, "")
 		if len(dirs) > 1 && (disk.Group != 0 || !l.Automatic) {
@@ -122,7 +117,6 @@ foci backend add if necessary.
   foci node drain d --dry-run
   # Drain the node without a prompt, and wait until it is empty
   foci node drain d --yes --wait`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(_ context.Context, _ *client.Client, l *topology.LayoutStatus, args []string) (*topology.Request, error) {
 		return topology.DrainNode(l, args[0])
 	})
@@ -147,7 +141,6 @@ nodes again.
   foci node remove d --yes --wait
   # Continue without two nodes whose machines were destroyed
   foci node remove b c --accept-loss --wait`,
-		Args: command.UsageArgs(cobra.MinimumNArgs(1)),
 	}, func(_ context.Context, _ *client.Client, l *topology.LayoutStatus, args []string) (*topology.Request, error) {
 		return topology.RemoveNodes(l, args, lost)
 	})

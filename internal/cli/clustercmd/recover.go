@@ -67,7 +67,6 @@ to keep.
   foci layout recover --dry-run
   # Appoint the new keepers
   foci layout recover`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return s.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 				var node foci.NodeID

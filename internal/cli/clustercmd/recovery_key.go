@@ -67,13 +67,9 @@ half, so nobody can recover a lost key. No encrypted backup begins until you hav
   foci recovery-key create`
 
 func recoveryKeyCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use: "recovery-key", Short: "Create and confirm the key that opens encrypted backups", Long: recoveryKeyHelp,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(recoveryKeyConfirm(a), recoveryKeyCreate(a), recoveryKeyShow(a))
-	return c
+	}, recoveryKeyConfirm(a), recoveryKeyCreate(a), recoveryKeyShow(a))
 }
 
 // describeRecoveryKey returns the rows of the startup message that ask the owner to save an unconfirmed recovery key
@@ -117,7 +113,6 @@ prints the complete public half.
 }
 
 func recoveryKeyConfirm(a *command.App) *cobra.Command {
-	var r command.Remote
 	var file recoveryKeyFlag
 	c := &cobra.Command{
 		Use: "confirm [ENDING]", Short: "Prove that you have a copy of the key", Args: command.UsageArgs(cobra.MaximumNArgs(1)),
@@ -130,7 +125,8 @@ time to test a copy.
   # Check a copy of the file, for example in a script
   foci recovery-key confirm --recovery-key /media/usb/recovery.key`,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	file.add(c)
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		ending, err := readEnding(c.Context(), a, &file, args)
 		if err != nil {
 			return err
@@ -141,10 +137,7 @@ time to test a copy.
 			}
 			return printRecoveryKey(a, cl, "", "the recovery key is confirmed; keep your copy safe, because the nodes cannot recover the key")
 		})
-	}
-	file.add(c)
-	r.Add(a, c)
-	return c
+	})
 }
 
 // readEnding returns the last characters of the recovery key from the argument, the key's file or a prompt.

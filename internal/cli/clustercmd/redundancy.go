@@ -44,7 +44,6 @@ func redundancyCommand(a *command.App) *cobra.Command {
 	r := command.Remote{TimeoutPerOperation: true}
 	c := &cobra.Command{
 		Use: "redundancy [REPLICAS|CODE]", Short: "Show or change the replicas or erasure code of all data", Long: redundancyHelp,
-		Args: command.UsageArgs(cobra.MaximumNArgs(1)),
 	}
 	change := redundancyChange{a: a, remote: &r}
 	c.Flags().BoolVar(&change.isConfirmed, "yes", false, "skip the confirmation prompt")

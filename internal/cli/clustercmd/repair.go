@@ -15,7 +15,7 @@ import (
 )
 
 func repairCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "repair",
 		Short: "Compare replicas and repair differences",
 		Long: `Each node regularly compares its objects with the other replicas and repairs any differences. This
@@ -29,11 +29,7 @@ of differences, not on the number of objects.
   foci repair status
   # Repair now, and wait until it finishes
   foci repair run --wait`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(repairStatus(a), repairRun(a))
-	return c
+	}, repairStatus(a), repairRun(a))
 }
 
 func repairStatus(a *command.App) *cobra.Command {
@@ -56,7 +52,6 @@ a disk lacks shards of a bucket with erasure coding, or if a node does not repor
   foci repair status
   # Print one JSON object per node
   foci repair status --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return s.withClient(c, func(ctx context.Context, cl *client.Client) error { return runRepair(ctx, a, cl, &s) })
 		},
@@ -81,7 +76,6 @@ This command needs an administrator credential, such as the admin.credential fil
   foci repair run
   # Start a repair and wait until it finishes
   foci repair run --wait`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return s.withClient(c, func(ctx context.Context, cl *client.Client) error { return runRepair(ctx, a, cl, &s) })
 		},

@@ -42,7 +42,6 @@ Except with --status, the command needs an administrator credential.
   foci scrub --wait
   # Print one JSON object per node
   foci scrub --status --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return s.withClient(c, func(ctx context.Context, cl *client.Client) error { return runScrub(ctx, a, cl, &s) })
 		},

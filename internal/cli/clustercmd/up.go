@@ -50,7 +50,6 @@ func upCommand(a *command.App) *cobra.Command {
 		Use:     "up",
 		Short:   "Run a local cluster, one process per node, until Ctrl-C",
 		Long:    upHelp,
-		Args:    command.UsageArgs(cobra.NoArgs),
 		PreRunE: requireServerPlatform,
 		RunE: func(c *cobra.Command, _ []string) error {
 			l.Key = !insecure
@@ -98,7 +97,6 @@ kept, and foci up starts the cluster again.
 
   # Stop the cluster in /tmp/six
   foci down --dir /tmp/six`,
-		Args:    command.UsageArgs(cobra.NoArgs),
 		PreRunE: requireServerPlatform,
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(c.Context(), command.UpGrace+command.ExitGrace)

@@ -280,22 +280,3 @@ func (r *Remote) WithClient(ctx context.Context, do func(context.Context, *clien
 	defer func() { _ = CloseClient(ctx, cl) }()
 	return do(ctx, cl)
 }
-
-// QueryCommand turns c into a command that takes no arguments, connects to the cluster and
-// calls do, all within --timeout.
-func (a *App) QueryCommand(c *cobra.Command, do func(context.Context, *client.Client) error) *cobra.Command {
-	var r Remote
-	c.Args = UsageArgs(cobra.NoArgs)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		ctx, cancel := context.WithTimeout(c.Context(), max(r.Timeout, 0))
-		defer cancel()
-		cl, err := r.Dial(ctx)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = CloseClient(ctx, cl) }()
-		return do(ctx, cl)
-	}
-	r.Add(a, c)
-	return c
-}

@@ -173,7 +173,6 @@ the baseline. No cluster is needed.
 
   # Measure each row for five seconds, and print JSON
   foci bench mesh --time 5s --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if each < 100*time.Millisecond || each > time.Minute {
 				return command.Usagef("--time %v: want 100ms to 1m", each)
@@ -202,7 +201,6 @@ bucket.
 
   # Measure listings of 100,000 objects, and print JSON
   foci bench list --count 100000 --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := validLoad(0, count, concurrency); err != nil {
 				return err

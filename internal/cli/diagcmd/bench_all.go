@@ -40,7 +40,6 @@ interrupted run leaves its objects in the bucket foci-bench.
   foci bench all --runs 5 --json
   # Run a quick check without measuring the machine's limits
   foci bench all --count 100 --limit-time 0`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := errors.Join(validAll(&o), limits.validate()); err != nil {
 				return err

@@ -45,7 +45,6 @@ func benchS3Command(a *command.App) *cobra.Command {
 		Use:   "s3",
 		Short: "Compare the performance of S3 and the Go client",
 		Long:  benchS3Help,
-		Args:  command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			o.Network = a.Network
 			o.AccessKey, o.SecretKey = os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")

@@ -17,7 +17,6 @@ import (
 )
 
 func acceptCommand(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "accept ID...",
 		Short: "Accept a deliberate risk, so that it stops causing a warning",
@@ -29,17 +28,13 @@ returns if the risk becomes worse. The command needs an administrator credential
 
   # Accept a finding
   foci doctor accept 5c1f09ab`,
-		Args: command.UsageArgs(cobra.MinimumNArgs(1)),
-		RunE: func(c *cobra.Command, ids []string) error {
-			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return setAccepted(ctx, a, cl, ids, true) })
-		},
 	}
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, ids []string) error {
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return setAccepted(ctx, a, cl, ids, true) })
+	})
 }
 
 func revokeCommand(a *command.App) *cobra.Command {
-	var r command.Remote
 	var all bool
 	c := &cobra.Command{
 		Use:   "revoke [ID...]",
@@ -51,18 +46,16 @@ credential.
   foci doctor revoke 5c1f09ab
   # Undo every foci doctor accept
   foci doctor revoke --all`,
-		RunE: func(c *cobra.Command, ids []string) error {
-			if all == (len(ids) > 0) {
-				return command.Usagef("give either the IDs of findings or --all")
-			}
-			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-				return setAccepted(ctx, a, cl, ids, false)
-			})
-		},
 	}
 	c.Flags().BoolVar(&all, "all", false, "revoke all accepted risks, including those that have no finding at the moment")
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, ids []string) error {
+		if all == (len(ids) > 0) {
+			return command.Usagef("give either the IDs of findings or --all")
+		}
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			return setAccepted(ctx, a, cl, ids, false)
+		})
+	})
 }
 
 // setAccepted accepts the present findings with the given IDs, or revokes their acceptance. It changes nothing if an ID

@@ -36,7 +36,6 @@ each node's own clock.
   foci events --follow
   # Print one JSON object per event
   foci events --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			cl, err := r.Dial(c.Context())
 			if err != nil {

@@ -51,7 +51,6 @@ command reports how many. A request is shown only if it matches all filters.
   foci requests --user ann --errors
   # Print one JSON object for each slow request to a bucket
   foci requests --bucket photos --slow 500ms --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := checkRequestFilter(&filter); err != nil {
 				return err

@@ -41,7 +41,6 @@ func txnsCommand(a *command.App) *cobra.Command {
   foci txns --watch --every 5s
   # Print JSON, which also lists each pending transaction
   foci txns --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if every < 100*time.Millisecond {
 				return command.Usagef("--every %v: want at least 100ms", every)
@@ -204,7 +203,6 @@ func flows(p *peer.ProcessStatus[report.TxnStatus], names map[foci.NodeID]string
 }
 
 func traceCommand(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "trace ID",
 		Short: "Show the recorded steps of an operation across all nodes",
@@ -218,22 +216,19 @@ steps are recorded, under the ID that foci txns shows. Each process keeps its la
   foci put --trace docs/hello.txt hello.txt
   # Show that trace again
   foci trace 0123456789abcdef`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			id, err := foci.ParseTraceID(args[0])
-			if err != nil {
-				return command.Usage(err)
-			}
-			cl, err := r.Dial(c.Context())
-			if err != nil {
-				return err
-			}
-			defer func() { _ = command.CloseClient(c.Context(), cl) }()
-			return printTrace(c.Context(), a, cl, id)
-		},
 	}
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		id, err := foci.ParseTraceID(args[0])
+		if err != nil {
+			return command.Usage(err)
+		}
+		cl, err := r.Dial(c.Context())
+		if err != nil {
+			return err
+		}
+		defer func() { _ = command.CloseClient(c.Context(), cl) }()
+		return printTrace(c.Context(), a, cl, id)
+	})
 }
 
 func printTrace(ctx context.Context, a *command.App, c *client.Client, id foci.TraceID) error {

@@ -18,7 +18,7 @@ import (
 )
 
 func fsCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "fs",
 		Short: "Create, list, check and remove file systems",
 		Long: `A file system is a POSIX directory tree that any number of hosts can mount at the same time. It is
@@ -30,11 +30,7 @@ stored in a bucket of the same name, which only its mounts may change.
   foci fs stat home
   # Verify the tree
   foci fs check home`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(fsCreate(a), fsList(a), fsStat(a), fsCheck(a), fsTrace(a), fsWarm(a), fsPromote(a), fsSnapshot(a), fsExport(a), fsRemove(a))
-	return c
+	}, fsCreate(a), fsList(a), fsStat(a), fsCheck(a), fsTrace(a), fsWarm(a), fsPromote(a), fsSnapshot(a), fsExport(a), fsRemove(a))
 }
 
 const fsCreateHelp = `Create an empty file system in a new bucket. --replicas, --erasure, --groups and --compress work as

@@ -38,7 +38,6 @@ func fsCheck(a *command.App) *cobra.Command {
 		Use:   "check NAME",
 		Short: "Verify a file system and report leaked blocks",
 		Long:  fsCheckHelp,
-		Args:  command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: fileSystemArg(&r, func(ctx context.Context, cl *client.Client, name string) error {
 			if r.TimeoutGiven {
 				o.Patience = r.Timeout

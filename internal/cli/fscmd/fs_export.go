@@ -14,7 +14,7 @@ import (
 )
 
 func fsExport(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "export",
 		Short: "Show a file system's files as a read-only bucket",
 		Long: `An export is a read-only bucket that shows the files of a file system, or of one of its directories,
@@ -24,11 +24,7 @@ to S3 clients and in the console. Each key is the path of a file.
   foci fs export add videos home --dir /videos --uid 1000 --gid 1000
   # List the exports
   foci fs export ls`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(exportAdd(a), exportList(a), exportRemove(a))
-	return c
+	}, exportAdd(a), exportList(a), exportRemove(a))
 }
 
 const exportAddHelp = `Export a file system, or one of its directories, as a new read-only bucket. The export reads the files
@@ -89,7 +85,6 @@ func addExport(ctx context.Context, a *command.App, cl *client.Client, name stri
 }
 
 func exportList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the exports",
@@ -97,13 +92,10 @@ func exportList(a *command.App) *cobra.Command {
 
   # Print one JSON object per export
   foci fs export ls --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return r.Session(c.Context(), a, func(s *client.Session) error { return listExports(c.Context(), a, s) })
-		},
 	}
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, _ []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) error { return listExports(c.Context(), a, s) })
+	})
 }
 
 func listExports(ctx context.Context, a *command.App, s *client.Session) error {
@@ -144,7 +136,6 @@ This command needs an administrator credential.
 
   # Remove the export videos
   foci fs export rm videos`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: fileSystemArg(&r, func(ctx context.Context, cl *client.Client, name string) error {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 			defer cancel()

@@ -20,7 +20,6 @@ import (
 )
 
 func fsList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the file systems with their sizes and mounts",
@@ -31,13 +30,10 @@ system compresses new data.
 
   # Print one JSON object per file system
   foci fs ls --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return listFileSystems(ctx, a, cl) })
-		},
 	}
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, _ []string) error {
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return listFileSystems(ctx, a, cl) })
+	})
 }
 
 func listFileSystems(ctx context.Context, a *command.App, cl *client.Client) (failed error) {
@@ -93,7 +89,6 @@ its changes. Read-only mounts are not listed, because they write nothing to the 
 
   # Show which hosts have mounted home
   foci fs stat home`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: fileSystemArg(&r, func(ctx context.Context, cl *client.Client, name string) error {
 			s, err := fsadmin.Stat(ctx, cl, name)
 			if err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 func fsSnapshot(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "snapshot",
 		Short: "Create, list, remove and schedule snapshots",
 		Long: `A snapshot is a read-only view of a whole file system at one moment. It copies no data, and uses
@@ -25,11 +25,7 @@ space only as the files change. Users find their old files under .snapshots in t
   foci fs snapshot create home before-cleanup
   # Let the nodes keep 24 hourly and 7 daily snapshots
   foci fs snapshot schedule home --hourly 24 --daily 7`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(snapshotCreate(a), snapshotList(a), snapshotRemove(a), snapshotSchedule(a))
-	return c
+	}, snapshotCreate(a), snapshotList(a), snapshotRemove(a), snapshotSchedule(a))
 }
 
 const snapshotCreateHelp = `Take a snapshot that is consistent across all mounts, and keep it until you remove it. The default
@@ -106,7 +102,6 @@ read the bucket.
 
   # Find the snapshots that hold the most space
   foci fs snapshot ls home`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: fileSystemArg(&r, func(ctx context.Context, cl *client.Client, name string) error {
 			snapshots, err := fsadmin.Snapshots(ctx, cl, name)
 			if err != nil {

@@ -77,7 +77,6 @@ func mountCommand(a *command.App) *cobra.Command {
 		Use:   "mount NAME[/PATH] DIR",
 		Short: "Mount a file system, or a bucket read-only",
 		Long:  mountHelp,
-		Args:  command.UsageArgs(cobra.ExactArgs(2)),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := m.check(c.Flags(), args[0], args[1]); err != nil {
 				return err

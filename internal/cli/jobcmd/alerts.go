@@ -14,7 +14,7 @@ import (
 )
 
 func alertsCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "alerts",
 		Short: "Send the cluster's problems to a webhook",
 		Long: `Send a message to a webhook when a finding of foci doctor appears or ends, and when healing acts.
@@ -25,11 +25,7 @@ These commands need an administrator credential, such as the admin.credential fi
 
   # Send alerts to the destination chat
   foci alerts add chat`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(alertsAdd(a), alertsList(a), alertsRemove(a), alertsTest(a))
-	return c
+	}, alertsAdd(a), alertsList(a), alertsRemove(a), alertsTest(a))
 }
 
 // alertsResult is the JSON output of a command that acts on the alerts to one destination.
@@ -41,7 +37,6 @@ type alertsResult struct {
 // alertsAction completes a command whose argument is a destination. The format of the success message has one %s.
 func alertsAction(a *command.App, c *cobra.Command, success string, do func(alerts.Store, context.Context, string) error) *cobra.Command {
 	var r command.Remote
-	c.Args = command.UsageArgs(cobra.ExactArgs(1))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		to := args[0]
 		if err := destination.CheckName(to); err != nil {

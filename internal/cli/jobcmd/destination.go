@@ -16,7 +16,7 @@ import (
 )
 
 func destinationCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "destination",
 		Short: "Define outside stores, clusters and event receivers",
 		Long: `A destination gives a name to an S3 store, another Foci cluster, a webhook or a NATS server.
@@ -29,11 +29,7 @@ These commands need an administrator credential.
   foci destination add offsite s3 https://s3.eu-west-1.amazonaws.com
   # Test the connection
   foci destination check offsite`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(destinationAdd(a), destinationList(a), destinationShow(a), destinationSet(a), destinationRemove(a), destinationCheck(a))
-	return c
+	}, destinationAdd(a), destinationList(a), destinationShow(a), destinationSet(a), destinationRemove(a), destinationCheck(a))
 }
 
 // destinationArgs accepts a number of arguments within the given bounds. The first argument is the name of a
@@ -52,7 +48,6 @@ func destinationArgs(least, most int) cobra.PositionalArgs {
 }
 
 func destinationAdd(a *command.App) *cobra.Command {
-	var r command.Remote
 	var flags destinationFlags
 	c := &cobra.Command{
 		Use:   "add NAME KIND ADDRESS",
@@ -81,7 +76,8 @@ https://HOST/PATH" and "Authorization: Bearer TOKEN".
   foci destination add bus nats nats://10.0.0.7:4222 --subject foci.events --no-secret`,
 		Args: destinationArgs(3, 3),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	flags.add(c)
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		d := destination.Destination{Name: args[0], Kind: destination.Kind(args[1]), Address: args[2]}
 		if err := flags.readCA(a); err != nil {
 			return err
@@ -104,14 +100,10 @@ https://HOST/PATH" and "Authorization: Bearer TOKEN".
 			}
 			return nil
 		})
-	}
-	flags.add(c)
-	r.Add(a, c)
-	return c
+	})
 }
 
 func destinationSet(a *command.App) *cobra.Command {
-	var r command.Remote
 	var flags destinationFlags
 	c := &cobra.Command{
 		Use:   "set NAME",
@@ -131,7 +123,9 @@ A webhook keeps its URL unless the new secret or --address has another URL.
   foci destination set thumbs --allow-user "" --allow-bucket ""`,
 		Args: destinationArgs(1, 1),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	flags.add(c)
+	c.Flags().StringVar(&flags.given.Address, "address", "", "new address")
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		if !flags.anyGiven(c) {
 			return command.Usagef("no setting was given; foci destination set --help lists the flags")
 		}
@@ -141,15 +135,10 @@ A webhook keeps its URL unless the new secret or --address has another URL.
 		return r.Session(c.Context(), a, func(s *client.Session) error {
 			return flags.update(c, a, destination.NewStore(s), args[0])
 		})
-	}
-	flags.add(c)
-	c.Flags().StringVar(&flags.given.Address, "address", "", "new address")
-	r.Add(a, c)
-	return c
+	})
 }
 
 func destinationRemove(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Remove a destination",
@@ -160,27 +149,23 @@ job, such as a mirror or a backup schedule, uses the destination.
   foci destination rm old`,
 		Args: destinationArgs(1, 1),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			store := destination.NewStore(s)
-			if _, err := store.Get(c.Context(), args[0]); err != nil && foci.KindOf(err) != foci.Corrupt {
-				return err
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		store := destination.NewStore(s)
+		if _, err := store.Get(c.Context(), args[0]); err != nil && foci.KindOf(err) != foci.Corrupt {
+			return err
+		}
+		users, err := jobsByDestination(c.Context(), s)
+		if err != nil {
+			return err
+		}
+		if names := users[args[0]]; len(names) > 0 {
+			return &foci.Error{
+				Kind: foci.PreconditionFailed, Where: "destination " + args[0], Msg: "the destination is in use by " + strings.Join(names, ", "),
+				Fix: "first remove the mirrors with foci mirror rm, and the rules with foci notify rm",
 			}
-			users, err := jobsByDestination(c.Context(), s)
-			if err != nil {
-				return err
-			}
-			if names := users[args[0]]; len(names) > 0 {
-				return &foci.Error{
-					Kind: foci.PreconditionFailed, Where: "destination " + args[0], Msg: "the destination is in use by " + strings.Join(names, ", "),
-					Fix: "first remove the mirrors with foci mirror rm, and the rules with foci notify rm",
-				}
-			}
-			return store.Remove(c.Context(), args[0])
-		})
-	}
-	r.Add(a, c)
-	return c
+		}
+		return store.Remove(c.Context(), args[0])
+	})
 }
 
 // jobsByDestination returns the names of the jobs that use each destination.

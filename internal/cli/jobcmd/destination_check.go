@@ -21,7 +21,6 @@ type destinationChecked struct {
 }
 
 func destinationCheck(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "check NAME [BUCKET]",
 		Short: "Test the address and the secret of a destination",
@@ -38,7 +37,7 @@ To see their errors, use foci jobs.
   foci destination check offsite backups`,
 		Args: destinationArgs(1, 2),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		return r.Session(c.Context(), a, func(s *client.Session) error {
 			d, err := destination.NewStore(s).Open(c.Context(), args[0])
 			if err != nil {
@@ -60,9 +59,7 @@ To see their errors, use foci jobs.
 				return nil
 			})
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 // reportLines formats the report about a destination.

@@ -62,7 +62,6 @@ func (l destinationLine) rows() [][]string {
 }
 
 func destinationList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the destinations",
@@ -72,40 +71,34 @@ func destinationList(a *command.App) *cobra.Command {
   foci destination ls
   # Print one JSON object per destination
   foci destination ls --json`,
-		Args: command.UsageArgs(cobra.NoArgs),
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			all, err := destination.NewStore(s).All(c.Context())
-			if err != nil {
-				return err
-			}
-			jobs, err := jobsByDestination(c.Context(), s)
-			if err != nil {
-				return err
-			}
-			var rows [][]string
-			for _, d := range all {
-				l := destinationLine{d, d.SecretSet(), jobs[d.Name]}
-				if err := a.Print(l, func() error {
-					rows = append(rows, []string{l.Name, string(l.Kind), l.Address, l.allowed(), cmp.Or(strings.Join(l.Jobs, ", "), "-")})
-					return nil
-				}); err != nil {
-					return err
-				}
-			}
-			if a.JSON {
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, _ []string) error {
+		all, err := destination.NewStore(s).All(c.Context())
+		if err != nil {
+			return err
+		}
+		jobs, err := jobsByDestination(c.Context(), s)
+		if err != nil {
+			return err
+		}
+		var rows [][]string
+		for _, d := range all {
+			l := destinationLine{d, d.SecretSet(), jobs[d.Name]}
+			if err := a.Print(l, func() error {
+				rows = append(rows, []string{l.Name, string(l.Kind), l.Address, l.allowed(), cmp.Or(strings.Join(l.Jobs, ", "), "-")})
 				return nil
+			}); err != nil {
+				return err
 			}
-			return a.Table("NAME KIND ADDRESS ~ALLOWED ~JOBS", rows)
-		})
-	}
-	r.Add(a, c)
-	return c
+		}
+		if a.JSON {
+			return nil
+		}
+		return a.Table("NAME KIND ADDRESS ~ALLOWED ~JOBS", rows)
+	})
 }
 
 func destinationShow(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "show NAME",
 		Short: "Show the settings of a destination",
@@ -116,20 +109,16 @@ is never shown.
   foci destination show offsite`,
 		Args: destinationArgs(1, 1),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			d, err := destination.NewStore(s).Get(c.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			jobs, err := jobsByDestination(c.Context(), s)
-			if err != nil {
-				return err
-			}
-			l := destinationLine{d, d.SecretSet(), jobs[d.Name]}
-			return a.Print(l, func() error { return a.Columns(l.rows()) })
-		})
-	}
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		d, err := destination.NewStore(s).Get(c.Context(), args[0])
+		if err != nil {
+			return err
+		}
+		jobs, err := jobsByDestination(c.Context(), s)
+		if err != nil {
+			return err
+		}
+		l := destinationLine{d, d.SecretSet(), jobs[d.Name]}
+		return a.Print(l, func() error { return a.Columns(l.rows()) })
+	})
 }

@@ -50,7 +50,6 @@ func importCommand(a *command.App) *cobra.Command {
 		Use:   "import STORE[/BUCKET[/PREFIX]] [NEW-NAME]",
 		Short: "Copy buckets with their versions and settings from another S3 store",
 		Long:  importHelp,
-		Args:  command.UsageArgs(cobra.RangeArgs(1, 2)),
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := parseImportArgs(args, &o)
 			if err == nil && c.Flags().Changed("hidden-keys") {

@@ -103,7 +103,6 @@ func formatLag(lag time.Duration) string {
 // namedJob completes a command whose only argument is the name of a job.
 func namedJob(a *command.App, c *cobra.Command, do func(ctx context.Context, jobs job.Store, name string) error) *cobra.Command {
 	var r command.Remote
-	c.Args = command.UsageArgs(cobra.ExactArgs(1))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return do(ctx, jobsOf(cl), args[0]) })
 	}

@@ -120,7 +120,6 @@ func mirrorAdd(a *command.App) *cobra.Command {
 	var name string
 	c := &cobra.Command{
 		Use: "add BUCKET DESTINATION[/BUCKET]", Short: "Start to mirror a bucket", Long: mirrorAddHelp,
-		Args: command.UsageArgs(cobra.ExactArgs(2)),
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			if c.Flags().Changed("prefix") && o.spec.Prefix == "" { // An unset shell variable must not select the whole bucket.
 				return command.Usagef("--prefix is empty: leave it out to mirror the whole bucket")
@@ -173,35 +172,31 @@ has deleted so far. The copies outside a new prefix stay as they are.
   foci mirror set photos --prefix "" --bandwidth 0`
 
 func mirrorSet(a *command.App) *cobra.Command {
-	var r command.Remote
 	var o mirrorOptions
 	c := &cobra.Command{
 		Use: "set NAME", Short: "Change the options of a mirror", Long: mirrorSetHelp,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			given := c.Flags().Changed
-			if !slices.ContainsFunc([]string{"delete", "allow-plaintext", "skip-encrypted", "prefix", "bandwidth", "interval"}, given) {
-				return command.Usagef("nothing to change: give --delete, --allow-plaintext, --skip-encrypted, --prefix, --bandwidth or --interval")
-			}
-			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
-				j, err := admin.Change(ctx, args[0], func(s *mirror.Spec, interval *time.Duration) {
-					setIfGiven(given("delete"), &s.Delete, o.spec.Delete)
-					setIfGiven(given("allow-plaintext"), &s.AllowPlaintext, o.spec.AllowPlaintext)
-					setIfGiven(given("skip-encrypted"), &s.SkipEncrypted, o.spec.SkipEncrypted)
-					setIfGiven(given("prefix"), &s.Prefix, o.spec.Prefix)
-					setIfGiven(given("bandwidth"), &s.BytesPerSecond, o.spec.BytesPerSecond)
-					setIfGiven(given("interval"), interval, o.interval)
-				})
-				if err != nil {
-					return err
-				}
-				return printMirror(a, "changed", &j)
-			})
-		},
 	}
 	o.add(c.Flags())
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		given := c.Flags().Changed
+		if !slices.ContainsFunc([]string{"delete", "allow-plaintext", "skip-encrypted", "prefix", "bandwidth", "interval"}, given) {
+			return command.Usagef("nothing to change: give --delete, --allow-plaintext, --skip-encrypted, --prefix, --bandwidth or --interval")
+		}
+		return withMirrors(c, r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
+			j, err := admin.Change(ctx, args[0], func(s *mirror.Spec, interval *time.Duration) {
+				setIfGiven(given("delete"), &s.Delete, o.spec.Delete)
+				setIfGiven(given("allow-plaintext"), &s.AllowPlaintext, o.spec.AllowPlaintext)
+				setIfGiven(given("skip-encrypted"), &s.SkipEncrypted, o.spec.SkipEncrypted)
+				setIfGiven(given("prefix"), &s.Prefix, o.spec.Prefix)
+				setIfGiven(given("bandwidth"), &s.BytesPerSecond, o.spec.BytesPerSecond)
+				setIfGiven(given("interval"), interval, o.interval)
+			})
+			if err != nil {
+				return err
+			}
+			return printMirror(a, "changed", &j)
+		})
+	})
 }
 
 func setIfGiven[T any](given bool, to *T, value T) {
@@ -218,20 +213,16 @@ for a while, use foci mirror pause instead.
   foci mirror rm photos`
 
 func mirrorRemove(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use: "rm NAME", Aliases: []string{"remove"}, Short: "Remove a mirror, and keep the data at the destination", Long: mirrorRemoveHelp,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
-				j, err := admin.Remove(ctx, args[0])
-				if err != nil {
-					return err
-				}
-				return printMirror(a, "removed", &j)
-			})
-		},
 	}
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		return withMirrors(c, r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
+			j, err := admin.Remove(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			return printMirror(a, "removed", &j)
+		})
+	})
 }

@@ -38,7 +38,6 @@ func mirrorFailback(a *command.App) *cobra.Command {
 	var confirm string
 	c := &cobra.Command{
 		Use: "failback NAME [DESTINATION[/BUCKET]]", Short: "Fetch the changes that were made at the destination", Long: mirrorFailbackHelp,
-		Args: command.UsageArgs(cobra.RangeArgs(1, 2)),
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			if o.Parallel < 1 || o.Parallel > maxImportParallel {
 				return command.Usagef("--parallel %d: want 1 to %d", o.Parallel, maxImportParallel)
@@ -164,7 +163,6 @@ func mirrorResync(a *command.App) *cobra.Command {
 	var overwrite bool
 	c := &cobra.Command{
 		Use: "resync NAME", Short: "Copy everything that the destination lacks", Long: mirrorResyncHelp,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, jobs job.Store) error {
 				notes, err := admin.Resync(ctx, args[0], overwrite)

@@ -40,7 +40,6 @@ func mirrorVerify(a *command.App) *cobra.Command {
 	var content, repair bool
 	c := &cobra.Command{
 		Use: "verify NAME", Short: "Compare a bucket with its mirror", Long: mirrorVerifyHelp,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, jobs job.Store) error {
 				if repair {

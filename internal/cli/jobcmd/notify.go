@@ -18,7 +18,7 @@ import (
 )
 
 func notifyCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "notify",
 		Short: "Send a bucket's events to a webhook or to NATS",
 		Long: `Manage the rules that send events in S3's format when objects are created or removed.
@@ -29,15 +29,10 @@ These commands need an administrator credential, such as the admin.credential fi
 
   # Send the events of a bucket to the destination indexer
   foci notify add photos indexer`,
-		Args: command.UsageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.AddCommand(notifyAdd(a), notifyList(a), notifyRemove(a))
-	return c
+	}, notifyAdd(a), notifyList(a), notifyRemove(a))
 }
 
 func notifyAdd(a *command.App) *cobra.Command {
-	var r command.Remote
 	var rule notification.Rule
 	var events []string
 	c := &cobra.Command{
@@ -52,9 +47,12 @@ foci destination add. The rule covers the writes that begin after this command h
   foci notify add photos indexer
   # Report only new JPEG files below uploads/
   foci notify add photos thumbnails --event put --prefix uploads/ --suffix .jpg`,
-		Args: command.UsageArgs(cobra.ExactArgs(2)),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	c.Flags().StringSliceVar(&events, "event", []string{"put", "delete"}, "the events to send, separated by commas")
+	c.Flags().StringVar(&rule.Prefix, "prefix", "", "report only the keys that begin with this text")
+	c.Flags().StringVar(&rule.Suffix, "suffix", "", "report only the keys that end with this text")
+	c.Flags().StringVar(&rule.ID, "id", "", "the rule's ID, which each event carries (default: generated)")
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		bucket := args[0]
 		if err := cmp.Or(foci.ValidateBucket(bucket), destination.CheckName(args[1])); err != nil {
 			return command.Usage(err)
@@ -70,13 +68,7 @@ foci destination add. The rule covers the writes that begin after this command h
 				return a.Line("added the rule %s to bucket %s", rule.ID, bucket)
 			})
 		})
-	}
-	c.Flags().StringSliceVar(&events, "event", []string{"put", "delete"}, "the events to send, separated by commas")
-	c.Flags().StringVar(&rule.Prefix, "prefix", "", "report only the keys that begin with this text")
-	c.Flags().StringVar(&rule.Suffix, "suffix", "", "report only the keys that end with this text")
-	c.Flags().StringVar(&rule.ID, "id", "", "the rule's ID, which each event carries (default: generated)")
-	r.Add(a, c)
-	return c
+	})
 }
 
 // eventAliases maps the short names that mc uses to S3's names.
@@ -124,7 +116,6 @@ type ruleRow struct {
 }
 
 func notifyList(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "ls [BUCKET]",
 		Short: "List notification rules",
@@ -133,19 +124,14 @@ so foci jobs shows its lag and its failing keys, and can pause it.
 
   # List the rules of a bucket
   foci notify ls photos`,
-		Args: command.UsageArgs(cobra.MaximumNArgs(1)),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			rows, err := ruleRows(c.Context(), s, args)
-			if err != nil {
-				return err
-			}
-			return printRules(a, rows)
-		})
-	}
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		rows, err := ruleRows(c.Context(), s, args)
+		if err != nil {
+			return err
+		}
+		return printRules(a, rows)
+	})
 }
 
 // ruleRows returns the rules of the given buckets, or of all buckets if none is given.
@@ -201,7 +187,6 @@ func printRules(a *command.App, rows []ruleRow) error {
 }
 
 func notifyRemove(a *command.App) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "rm BUCKET ID",
 		Short: "Remove a notification rule",
@@ -210,9 +195,8 @@ its events, use foci jobs pause.
 
   # Remove a rule by the ID that foci notify ls shows
   foci notify rm photos thumbnails-5c1f0a9e`,
-		Args: command.UsageArgs(cobra.ExactArgs(2)),
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		bucket, id := args[0], args[1]
 		if err := foci.ValidateBucket(bucket); err != nil {
 			return command.Usage(err)
@@ -232,7 +216,5 @@ its events, use foci jobs pause.
 			}
 			return a.Print(row, func() error { return a.Line("removed the rule %s from bucket %s", id, bucket) })
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }

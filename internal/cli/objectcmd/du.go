@@ -51,7 +51,6 @@ func duCommand(a *command.App) *cobra.Command {
 		Use:   "du BUCKET[/PREFIX]",
 		Short: "Show the number and size of objects below a prefix, by folder",
 		Long:  duHelp,
-		Args:  command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			p, err := transfer.ParsePlace(remotePlace(args[0]))
 			if err != nil {

@@ -38,7 +38,6 @@ not reach back that far.
   foci get docs/hello.txt --version 01k9...
   # Read the object as it was two hours ago
   foci get docs/hello.txt --at "2h ago"`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := command.ParseName(args[0])
 			if err != nil {

@@ -47,7 +47,6 @@ func historyCommand(a *command.App) *cobra.Command {
 		Use:   "history KEY",
 		Short: "List the versions of an object, oldest first",
 		Long:  historyHelp,
-		Args:  command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := command.ParseName(args[0])
 			if err != nil {

@@ -57,7 +57,6 @@ func lsCommand(a *command.App) *cobra.Command {
 		Use:   "ls [BUCKET[/PREFIX]]",
 		Short: "List the keys of a bucket, in order",
 		Long:  lsHelp,
-		Args:  command.UsageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			if o.At, err = parseAt(c); err != nil {
 				return err

@@ -38,7 +38,6 @@ succeeds, and the others change nothing and exit with status 1. For --fence, see
   foci put --encrypt docs/salaries.csv salaries.csv
   # Create an object only if it does not exist
   foci put --if-absent jobs/nightly/owner host.txt`,
-		Args:              command.UsageArgs(cobra.RangeArgs(1, 2)),
 		ValidArgsFunction: r.CompleteInput,
 		RunE: func(c *cobra.Command, args []string) error {
 			when, err := when.parse(c)
@@ -94,7 +93,6 @@ can be at most 4 MiB.
   date | foci append logs/days.txt
   # Append a file
   foci append logs/2026.log today.log`,
-		Args:              command.UsageArgs(cobra.RangeArgs(1, 2)),
 		ValidArgsFunction: r.CompleteInput,
 		RunE: func(c *cobra.Command, args []string) error {
 			when, err := when.parse(c)

@@ -51,7 +51,6 @@ func retentionCommand(a *command.App) *cobra.Command {
 		Use:   "retention KEY",
 		Short: "Print or change the retention and legal hold of a version",
 		Long:  retentionHelp,
-		Args:  command.UsageArgs(cobra.ExactArgs(1)),
 	}
 	f := c.Flags()
 	version := f.String("version", "", "select the version with this `ID` instead of the current one")

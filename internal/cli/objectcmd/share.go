@@ -12,7 +12,6 @@ import (
 )
 
 func shareCommand(a *command.App) *cobra.Command {
-	var r command.Remote
 	var expires, version, endpoint string
 	c := &cobra.Command{
 		Use:   "share KEY",
@@ -31,33 +30,30 @@ which its gateway listens. The signature covers the address, so you cannot edit 
   foci share docs/report.pdf
   # Share a file for a week, through a load balancer
   foci share docs/report.pdf --expires 7d --endpoint https://s3.example.org`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			name, err := command.ParseName(args[0])
-			if err != nil {
-				return err
-			}
-			o, err := shareOptions(c, expires, version, endpoint)
-			if err != nil {
-				return err
-			}
-			return guardedSession(c.Context(), a, &r, name, reading(client.OpenOptions{VersionID: o.VersionID}), func(s *client.Session) error {
-				link, err := s.Share(c.Context(), name, o)
-				if err != nil {
-					return err
-				}
-				for _, warning := range link.Warnings {
-					a.Message("%s", warning)
-				}
-				return a.Print(link, func() error { return a.Line("%s", link.URL) })
-			})
-		},
 	}
 	c.Flags().StringVar(&expires, "expires", "1h", "`DURATION` for which the link is valid, such as 30m, 12h or 7d; at most 7d")
 	c.Flags().StringVar(&version, "version", "", "share the version with this `ID` instead of the current one")
 	c.Flags().StringVar(&endpoint, "endpoint", "", "`URL` at which the recipient reaches the S3 gateway")
-	r.Add(a, c)
-	return c
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		name, err := command.ParseName(args[0])
+		if err != nil {
+			return err
+		}
+		o, err := shareOptions(c, expires, version, endpoint)
+		if err != nil {
+			return err
+		}
+		return guardedSession(c.Context(), a, r, name, reading(client.OpenOptions{VersionID: o.VersionID}), func(s *client.Session) error {
+			link, err := s.Share(c.Context(), name, o)
+			if err != nil {
+				return err
+			}
+			for _, warning := range link.Warnings {
+				a.Message("%s", warning)
+			}
+			return a.Print(link, func() error { return a.Line("%s", link.URL) })
+		})
+	})
 }
 
 // shareOptions validates the flags of foci share. An empty value is an error, because it usually comes from

@@ -49,7 +49,6 @@ the value for --if-version, and also changes with an append or new tags.
   foci stat docs/hello.txt --at yesterday
   # Print the details as JSON
   foci stat docs/hello.txt --json`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := command.ParseName(args[0])
 			if err != nil {

@@ -39,7 +39,6 @@ func syncCommand(a *command.App) *cobra.Command {
 		Use:               "sync SRC DST",
 		Short:             "Copy new and changed files to, from or within the store",
 		Long:              syncHelp,
-		Args:              command.UsageArgs(cobra.ExactArgs(2)),
 		ValidArgsFunction: r.CompletePlaces,
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			if err := checkParallel(o.Parallel); err != nil {

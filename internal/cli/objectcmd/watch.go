@@ -35,7 +35,6 @@ file, and continues there the next time. With --cursor, the command may print mo
   foci watch config/web --changes 1 && foci get config/web -o web.conf
   # Follow a prefix, and miss nothing between runs
   foci watch -r photos/2026/ --cursor photos.cursor --json`,
-		Args: command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			if recursive {
 				bucket, prefix, _ := strings.Cut(command.WithoutScheme(args[0]), "/")
