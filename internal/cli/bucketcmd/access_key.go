@@ -223,20 +223,10 @@ to five minutes out of date.
 		var rows [][]string
 		for i := range keys {
 			l := newKeyLine(&keys[i], time.Now())
-			if err := a.Print(l, func() error { rows = append(rows, l.row()); return nil }); err != nil {
-				return err
-			}
+			rows = a.List(rows, l, l.row())
 		}
-		return tableUnlessJSON(a, "USER NAME RIGHTS EXPIRES LAST-USED ~ACCESS-KEY", rows)
+		return a.Table("USER NAME RIGHTS EXPIRES LAST-USED ~ACCESS-KEY", rows)
 	})
-}
-
-// tableUnlessJSON ends a listing whose items were passed to [command.App.Print].
-func tableUnlessJSON(a *command.App, header string, rows [][]string) error {
-	if a.JSON {
-		return nil
-	}
-	return a.Table(header, rows)
 }
 
 // accessKeySwitch returns the command that disables a key, or the command that enables a key.

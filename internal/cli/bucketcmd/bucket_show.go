@@ -75,10 +75,7 @@ func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error 
 		case usageErr == nil:
 			info.Usage = omittedUsage(ctx, s, &b)
 		}
-		if a.JSON {
-			if err := a.Print(info, nil); err != nil {
-				return err
-			}
+		if a.PrintItem(info) {
 			continue
 		}
 		if b.Unknown != "" {
@@ -103,9 +100,6 @@ func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error 
 	}
 	if usageErr != nil {
 		a.Message("cannot determine the sizes of the buckets: %v", usageErr)
-	}
-	if a.JSON {
-		return nil
 	}
 	header := "BUCKET GROUPS HISTORY STATE VERSIONING OBJECTS SIZE QUOTA KIND ENCRYPTION LOCK"
 	if isAutomatic {

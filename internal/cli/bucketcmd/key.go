@@ -179,13 +179,7 @@ func listKeys(ctx context.Context, a *command.App, cl *client.Client) error {
 	var rows [][]string
 	names := func(list []string) string { return cmp.Or(strings.Join(list, ","), "-") }
 	for _, k := range keys {
-		err := a.Print(k, func() error {
-			rows = append(rows, []string{k.Name, k.Fingerprint, string(k.State), names(k.Nodes), names(k.Missing)})
-			return nil
-		})
-		if err != nil {
-			return err
-		}
+		rows = a.List(rows, k, []string{k.Name, k.Fingerprint, string(k.State), names(k.Nodes), names(k.Missing)})
 	}
 	switch {
 	case len(keys) == 0:

@@ -105,12 +105,9 @@ func limitList(a *command.App) *cobra.Command {
 		var rows [][]string
 		for _, e := range all {
 			requests, bytes := limitTexts(e.Limit)
-			rows = append(rows, []string{string(e.Kind), e.Name, requests, bytes})
-			if err := a.Print(e, func() error { return nil }); err != nil {
-				return err
-			}
+			rows = a.List(rows, e, []string{string(e.Kind), e.Name, requests, bytes})
 		}
-		return tableUnlessJSON(a, "KIND NAME REQUESTS BANDWIDTH", rows)
+		return a.Table("KIND NAME REQUESTS BANDWIDTH", rows)
 	})
 }
 

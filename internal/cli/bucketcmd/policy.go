@@ -113,12 +113,9 @@ everything to its holders.
 		}
 		var rows [][]string
 		for _, l := range lines {
-			rows = append(rows, []string{l.Name, l.State, listOrDash(l.Holders)})
-			if err := a.Print(l, func() error { return nil }); err != nil {
-				return err
-			}
+			rows = a.List(rows, l, []string{l.Name, l.State, listOrDash(l.Holders)})
 		}
-		return tableUnlessJSON(a, "NAME STATE ATTACHED-TO", rows)
+		return a.Table("NAME STATE ATTACHED-TO", rows)
 	})
 }
 

@@ -44,12 +44,9 @@ func providerList(a *command.App) *cobra.Command {
 		}
 		var rows [][]string
 		for _, p := range all {
-			rows = append(rows, []string{p.Name, p.Issuer, cmp.Or(p.ClientID, "-"), listOrDash(p.Audiences), strconv.Itoa(len(p.Rules))})
-			if err := a.Print(newProviderLine(p), func() error { return nil }); err != nil {
-				return err
-			}
+			rows = a.List(rows, newProviderLine(p), []string{p.Name, p.Issuer, cmp.Or(p.ClientID, "-"), listOrDash(p.Audiences), strconv.Itoa(len(p.Rules))})
 		}
-		return tableUnlessJSON(a, "NAME ISSUER CLIENT-ID AUDIENCES RULES", rows)
+		return a.Table("NAME ISSUER CLIENT-ID AUDIENCES RULES", rows)
 	})
 }
 

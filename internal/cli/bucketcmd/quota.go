@@ -109,12 +109,9 @@ func printQuotas(ctx context.Context, a *command.App, cl *client.Client, prefixe
 		if u.MaxRetentionDays != 0 {
 			retention = objectlock.Maximum(u.MaxRetentionDays).String()
 		}
-		rows = append(rows, []string{u.Prefix, bytes, usedOf(u.UsedObjects, u.Objects), usedOf(u.UsedBuckets, u.Buckets), retention})
-		if err := a.Print(u, func() error { return nil }); err != nil {
-			return err
-		}
+		rows = a.List(rows, u, []string{u.Prefix, bytes, usedOf(u.UsedObjects, u.Objects), usedOf(u.UsedBuckets, u.Buckets), retention})
 	}
-	return tableUnlessJSON(a, "PREFIX BYTES OBJECTS BUCKETS MAX-RETENTION", rows)
+	return a.Table("PREFIX BYTES OBJECTS BUCKETS MAX-RETENTION", rows)
 }
 
 func usedOf[N ~int64](used, limit N) string {

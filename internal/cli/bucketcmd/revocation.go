@@ -141,16 +141,7 @@ func revocationList(a *command.App) *cobra.Command {
 			if r.File != "" {
 				source = "deny file of " + r.File
 			}
-			err := a.Print(line, func() error {
-				rows = append(rows, []string{line.String(), command.FormatTime(r.Time), source})
-				return nil
-			})
-			if err != nil {
-				return err
-			}
-		}
-		if a.JSON {
-			return nil
+			rows = a.List(rows, line, []string{line.String(), command.FormatTime(r.Time), source})
 		}
 		return a.Table("CLIENT REVOKED SOURCE", rows)
 	})

@@ -121,12 +121,9 @@ func roleList(a *command.App) *cobra.Command {
 		var rows [][]string
 		for _, role := range all {
 			keys := command.FormatAge(cmp.Or(role.MaxKeyDuration, role.MaxDuration))
-			rows = append(rows, []string{role.Name, describeRights(role.Rights, role.Policies), command.FormatAge(role.MaxDuration), keys, listOrDash(role.Users)})
-			if err := a.Print(roleLine{role.Name, role.Rights, role.MaxDuration, role.Users, role.Created, role.MaxKeyDuration, role.Policies}, func() error { return nil }); err != nil {
-				return err
-			}
+			rows = a.List(rows, roleLine{role.Name, role.Rights, role.MaxDuration, role.Users, role.Created, role.MaxKeyDuration, role.Policies}, []string{role.Name, describeRights(role.Rights, role.Policies), command.FormatAge(role.MaxDuration), keys, listOrDash(role.Users)})
 		}
-		return tableUnlessJSON(a, "NAME RIGHTS MAX-DURATION MAX-KEY-DURATION USERS", rows)
+		return a.Table("NAME RIGHTS MAX-DURATION MAX-KEY-DURATION USERS", rows)
 	})
 }
 

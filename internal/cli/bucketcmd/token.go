@@ -126,11 +126,9 @@ foci revocation.
 		var rows [][]string
 		for i := 0; set != nil && i < len(set.Tokens); i++ {
 			l := newTokenLine(&set.Tokens[i], "")
-			if err := a.Print(l, func() error { rows = append(rows, l.row()); return nil }); err != nil {
-				return err
-			}
+			rows = a.List(rows, l, l.row())
 		}
-		return tableUnlessJSON(a, "NAME ACCESS CREATED EXPIRES ~PRINCIPAL", rows)
+		return a.Table("NAME ACCESS CREATED EXPIRES ~PRINCIPAL", rows)
 	})
 }
 

@@ -168,10 +168,7 @@ their newest key.
 			}
 			now := time.Now()
 			l := userLine{u.Name, u.Rights, len(u.ValidSecrets(now)), u.Secrets[0].Made, u.PreviousUntil(now), u.Policies, u.Groups, u.Disabled, u.Held}
-			if a.JSON {
-				if err := a.Print(l, nil); err != nil {
-					return err
-				}
+			if a.PrintItem(l) {
 				continue
 			}
 			shown := describeRights(l.Rights, l.Policies)
@@ -188,9 +185,6 @@ their newest key.
 				secrets += " (previous until " + command.FormatTime(l.PreviousUntil) + ")"
 			}
 			rows = append(rows, []string{l.Name, shown, secrets, command.FormatTime(l.Renewed)})
-		}
-		if a.JSON {
-			return nil
 		}
 		return a.Table("NAME RIGHTS SECRETS RENEWED", rows)
 	})

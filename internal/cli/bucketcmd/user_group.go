@@ -189,11 +189,9 @@ func userGroupList(a *command.App) *cobra.Command {
 		var rows [][]string
 		for _, g := range all {
 			l := userGroupLine{g.Name, g.Policies, members[g.Name], g.Disabled, g.Held, g.Damaged}
-			if err := a.Print(l, func() error { rows = append(rows, l.row()); return nil }); err != nil {
-				return err
-			}
+			rows = a.List(rows, l, l.row())
 		}
-		return tableUnlessJSON(a, "NAME STATE POLICIES MEMBERS", rows)
+		return a.Table("NAME STATE POLICIES MEMBERS", rows)
 	})
 }
 

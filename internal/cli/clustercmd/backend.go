@@ -64,10 +64,7 @@ share is the disk's part of all automatically placed replicas and shards.
 			if s.Group == 0 {
 				s.Share = shareOfDisk(l, s.ID)
 			}
-			if a.JSON {
-				if err := a.Print(s, nil); err != nil {
-					return err
-				}
+			if a.PrintItem(s) {
 				continue
 			}
 			objects, bytes, dir := "-", "-", "-"
@@ -82,9 +79,6 @@ share is the disk's part of all automatically placed replicas and shards.
 			}
 			rows = append(rows, append(cells(&s.LayoutBackend), state, objects, bytes, dir))
 			indexes = append(indexes, indexText(s.Report))
-		}
-		if a.JSON {
-			return nil
 		}
 		header += " STATE OBJECTS BYTES DIRECTORY"
 		if slices.ContainsFunc(indexes, func(dir string) bool { return dir != "-" }) {

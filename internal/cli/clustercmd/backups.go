@@ -116,9 +116,7 @@ func printBackups(a *command.App, all []repo.Backup) error {
 				strconv.FormatUint(item.Live, 10), settings.Size(item.Size).String(), settings.Size(item.Written).String(),
 			}
 		}
-		if err := a.Print(item, func() error { rows = append(rows, row); return nil }); err != nil {
-			return err
-		}
+		rows = a.List(rows, item, row)
 	}
 	if len(all) == 0 {
 		a.Message("the repository has no backups")

@@ -244,9 +244,7 @@ func printSavedBuckets(a *command.App, buckets []backup.BucketSummary) error {
 		if b.Kind == backup.KindBucket {
 			row[2] = strconv.FormatInt(b.Objects, 10)
 		}
-		if err := a.Print(b, func() error { rows = append(rows, row); return nil }); err != nil {
-			return err
-		}
+		rows = a.List(rows, b, row)
 	}
 	if len(buckets) == 0 {
 		a.Message("the backup has no buckets")

@@ -59,9 +59,7 @@ func printReports(a *command.App, reports []backupplan.Report, header string, ro
 		if !r.Last.IsZero() {
 			age = command.FormatAge(r.Age)
 		}
-		if err := a.Print(r, func() error { rows = append(rows, rowOf(&r, age)); return nil }); err != nil {
-			return err
-		}
+		rows = a.List(rows, r, rowOf(&r, age))
 	}
 	if len(rows) == 0 {
 		return nil

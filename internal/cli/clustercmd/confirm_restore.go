@@ -121,9 +121,7 @@ func (q *confirmRestore) print(steps []held.Step) error {
 	var rows [][]string
 	for _, step := range steps {
 		rows = append(rows, []string{string(step.Action), step.Item.String(), step.Effect})
-		if err := q.a.Print(step, func() error { return nil }); err != nil {
-			return err
-		}
+		q.a.PrintItem(step)
 	}
 	switch {
 	case len(rows) == 0:

@@ -178,9 +178,7 @@ func (t *task[R]) print(a *command.App, all []peer.ProcessStatus[[]R], header st
 		p := &all[i]
 		switch {
 		case a.JSON:
-			if err := a.Print(p, nil); err != nil {
-				return err
-			}
+			a.PrintItem(p)
 		case p.Is == nil:
 			a.Message("node %s: %s", p.Name, p.Error)
 		default:
@@ -192,9 +190,6 @@ func (t *task[R]) print(a *command.App, all []peer.ProcessStatus[[]R], header st
 				slices.SortFunc(rows[first:], slices.Compare)
 			}
 		}
-	}
-	if a.JSON {
-		return nil
 	}
 	return a.Table(t.names.header(header), rows)
 }

@@ -72,10 +72,7 @@ func showNodes(ctx context.Context, a *command.App, c *client.Client) error {
 		if !nodes[i].Up && i < stores {
 			down++
 		}
-		if a.JSON {
-			if err := a.Print(nodes[i], nil); err != nil {
-				return err
-			}
+		if a.PrintItem(nodes[i]) {
 			continue
 		}
 		warnAboutNode(a, &nodes[i], isAutomatic)

@@ -32,16 +32,7 @@ the change.
 		}
 		var rows [][]string
 		for _, e := range l.History {
-			if a.JSON {
-				if err := a.Print(e, nil); err != nil {
-					return err
-				}
-				continue
-			}
-			rows = append(rows, []string{strconv.FormatUint(uint64(e.Epoch), 10), strconv.Itoa(e.Lineage), command.FormatTime(e.Time), e.Why})
-		}
-		if a.JSON {
-			return nil
+			rows = a.List(rows, e, []string{strconv.FormatUint(uint64(e.Epoch), 10), strconv.Itoa(e.Lineage), command.FormatTime(e.Time), e.Why})
 		}
 		return a.Table("EPOCH LINEAGE TIME CHANGE", rows)
 	})

@@ -102,9 +102,7 @@ func bucketUsages(a *command.App, all map[string]client.Usage, redundancies map[
 				client.Usage
 				Redundancy *bucketlayout.Redundancy `json:"redundancy,omitempty"`
 			}{name, u, r}
-			if err := a.Print(line, nil); err != nil {
-				return err
-			}
+			a.PrintItem(line)
 			continue
 		}
 		if u.Estimated {
@@ -118,9 +116,6 @@ func bucketUsages(a *command.App, all map[string]client.Usage, redundancies map[
 			row = append(row, sizeCell(u.StoredBytes))
 		}
 		rows = append(rows, append(row, redundancyCells(a, name, r)...))
-	}
-	if a.JSON {
-		return nil
 	}
 	header := "BUCKET OBJECTS LIVE VERSIONS OLD UPLOADS CHUNKS"
 	if isCompressed {
@@ -163,9 +158,7 @@ func backendUsage(ctx context.Context, a *command.App, cl *client.Client) error 
 					Node string `json:"node"`
 					report.BackendReport
 				}{n.Name, b}
-				if err := a.Print(line, nil); err != nil {
-					return err
-				}
+				a.PrintItem(line)
 			}
 			row := []string{
 				b.ID.Short(), n.Name, strconv.Itoa(int(b.Group)), sizeCell(b.ObjectBytes), sizeCell(b.VersionBytes), sizeCell(b.ChunkBytes),
@@ -176,9 +169,6 @@ func backendUsage(ctx context.Context, a *command.App, cl *client.Client) error 
 			}
 			rows = append(rows, row)
 		}
-	}
-	if a.JSON {
-		return nil
 	}
 	header := "BACKEND NODE GROUP LIVE OLD CHUNKS LOG GARBAGE FREE SHARDS MISSING"
 	if isCompressed {

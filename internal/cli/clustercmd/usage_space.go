@@ -114,15 +114,7 @@ func spaceUsage(ctx context.Context, a *command.App, cl *client.Client, nodes []
 	}
 	var rows [][]string
 	for _, p := range divideSpace(sumBackends(nodes), shares) {
-		if a.JSON {
-			if err := a.Print(p, nil); err != nil {
-				return err
-			}
-		}
-		rows = append(rows, []string{p.Part, sizeCell(p.Bytes), p.Returns})
-	}
-	if a.JSON {
-		return nil
+		rows = a.List(rows, p, []string{p.Part, sizeCell(p.Bytes), p.Returns})
 	}
 	return a.Table("PART DISK RETURNS", rows)
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -40,6 +41,7 @@ type App struct {
 	Now func() int64 // Now is the clock of foci serve. Nil means the system clock; tests skew it.
 
 	Verbose        bool   // --verbose: show each attempt behind an error
+	listErr        error  // listErr is the first error of [App.PrintItem].
 	omittedColumns string // omittedColumns lists the columns that were last reported as dropped from a table.
 
 	knownNodes atomic.Pointer[[]layout.Node] // knownNodes lists the cluster's nodes once the command has connected.
@@ -55,7 +57,10 @@ func (a *App) Host() hostenv.Host { return hostenv.Host{Network: a.Network, Env:
 // done, even if the command is blocked.
 func (a *App) Execute(ctx context.Context, root *cobra.Command) int {
 	a.abandon = make(chan error, 1)
-	err := a.await(ctx, func() error { return root.ExecuteContext(ctx) })
+	err := a.await(ctx, func() error {
+		err := root.ExecuteContext(ctx)
+		return cmp.Or(err, a.listErr)
+	})
 	var ended Exit
 	if errors.As(err, &ended) {
 		return int(ended)

@@ -51,8 +51,11 @@ func (a *App) Line(format string, args ...any) error {
 }
 
 // Table writes rows under a header, in columns that fit the terminal. A ~ before a column name
-// marks the column as optional.
+// marks the column as optional. Table writes nothing with --json.
 func (a *App) Table(header string, rows [][]string) error {
+	if a.JSON {
+		return nil
+	}
 	names := strings.Fields(header)
 	optional := make([]bool, len(names))
 	for i := range names {
@@ -138,6 +141,9 @@ type Section struct {
 
 // Tables prints the sections that have rows, separated by empty lines.
 func (a *App) Tables(all ...Section) error {
+	if a.JSON {
+		return nil
+	}
 	for i, s := range all {
 		if len(s.Rows) == 0 {
 			continue
@@ -185,6 +191,23 @@ func (a *App) Print(v any, text func() error) error {
 		return WriteJSON(a.Stdout, v)
 	}
 	return text()
+}
+
+// PrintItem writes one item of a listing if --json was given, and reports whether that is so. An error fails the
+// command when it ends.
+func (a *App) PrintItem(v any) bool {
+	if a.JSON && a.listErr == nil {
+		a.listErr = WriteJSON(a.Stdout, v)
+	}
+	return a.JSON
+}
+
+// List is like [App.PrintItem], and without --json appends the item's row to the rows.
+func (a *App) List(rows [][]string, v any, row []string) [][]string {
+	if a.PrintItem(v) {
+		return nil
+	}
+	return append(rows, row)
 }
 
 // prompt writes the program's own text to standard error, without a prefix or a line end.

@@ -67,10 +67,7 @@ func printMesh(a *command.App, all []peer.ProcessStatus[report.MeshStatus], f *m
 	for i := range all {
 		p := &all[i]
 		f.apply(p, names)
-		if a.JSON {
-			if err := a.Print(p, nil); err != nil {
-				return err
-			}
+		if a.PrintItem(p) {
 			continue
 		}
 		rows = append(rows, meshRows(p, names)...)

@@ -82,10 +82,7 @@ func showRoute(ctx context.Context, a *command.App, cl *client.Client, f *routeF
 func printOwners(a *command.App, owners []peer.OwnerPath) error {
 	var rows [][]string
 	for _, o := range owners {
-		if a.JSON {
-			if err := a.Print(o, nil); err != nil {
-				return err
-			}
+		if a.PrintItem(o) {
 			continue
 		}
 		path, table := o.Path, fmt.Sprint(o.Table)
@@ -96,9 +93,6 @@ func printOwners(a *command.App, owners []peer.OwnerPath) error {
 			table = "-"
 		}
 		rows = append(rows, []string{strconv.Itoa(int(o.Group)), o.Node, path, o.Class.String(), table, o.Why})
-	}
-	if a.JSON {
-		return nil
 	}
 	return a.Table("GROUP NODE PATH CLASS TABLE WHY", rows)
 }
@@ -113,16 +107,10 @@ func printRoutes(a *command.App, routes []peer.Route, f *routeFlags, class foci.
 		r.Classes = filtered(r.Classes, func(c report.ClassTable) bool {
 			return (f.table < 0 || int(c.Table) == f.table) && (f.class == "" || c.Class == class)
 		})
-		if a.JSON {
-			if err := a.Print(r, nil); err != nil {
-				return err
-			}
+		if a.PrintItem(r) {
 			continue
 		}
 		paths, classes = append(paths, pathRows(r)...), append(classes, classRows(r)...)
-	}
-	if a.JSON {
-		return nil
 	}
 	return a.Tables(
 		command.Section{Header: "NODE ID ROLE TABLE ADDRESS TOLD-BY USED STATE RTT LOSS", Rows: paths},

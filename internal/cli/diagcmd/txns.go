@@ -91,9 +91,7 @@ func watchTxns(ctx context.Context, a *command.App, cl *client.Client, watch boo
 func printTxns(a *command.App, all []peer.ProcessStatus[report.TxnStatus]) error {
 	if a.JSON {
 		for i := range all {
-			if err := a.Print(all[i], nil); err != nil {
-				return err
-			}
+			a.PrintItem(all[i])
 		}
 		return nil
 	}

@@ -107,15 +107,10 @@ func listExports(ctx context.Context, a *command.App, s *client.Session) error {
 			return err
 		case e == nil:
 		case a.JSON:
-			if err := a.Print(fsadmin.Export{Name: b.Name, Export: *e}, nil); err != nil {
-				return err
-			}
+			a.PrintItem(fsadmin.Export{Name: b.Name, Export: *e})
 		default:
 			rows = append(rows, []string{b.Name, e.FileSystem, command.Printable(e.Directory), strconv.FormatUint(uint64(e.UID), 10), strconv.FormatUint(uint64(e.GID), 10)})
 		}
-	}
-	if a.JSON {
-		return nil
 	}
 	return a.Table("NAME FILESYSTEM DIRECTORY UID GID", rows)
 }

@@ -57,9 +57,7 @@ func listFileSystems(ctx context.Context, a *command.App, cl *client.Client) (fa
 			a.PrintError(fmt.Errorf("file system %s: %w", b.Name, err), command.StatusFailed)
 			failed = command.ErrReported
 		case a.JSON:
-			if err := a.Print(s, nil); err != nil {
-				return err
-			}
+			a.PrintItem(s)
 		default:
 			rows = append(rows, []string{
 				s.Name, cmp.Or(s.Redundancy, prefix+layout.GroupList(s.Groups)), string(s.State), settings.Size(s.Bytes).String(), bucketcmd.QuotaText(s.Quota), strconv.Itoa(s.ActiveMounts()),

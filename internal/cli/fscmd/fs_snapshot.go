@@ -109,14 +109,7 @@ read the bucket.
 			}
 			var rows [][]string
 			for _, s := range snapshots {
-				if !a.JSON {
-					rows = append(rows, []string{command.Printable(s.Name), command.FormatTime(s.Created), settings.Size(s.Exclusive).String(), settings.Size(s.Shared).String()})
-				} else if err := a.Print(s, nil); err != nil {
-					return err
-				}
-			}
-			if a.JSON {
-				return nil
+				rows = a.List(rows, s, []string{command.Printable(s.Name), command.FormatTime(s.Created), settings.Size(s.Exclusive).String(), settings.Size(s.Shared).String()})
 			}
 			return a.Table("NAME CREATED EXCLUSIVE SHARED", rows)
 		}),

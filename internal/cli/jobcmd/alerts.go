@@ -124,9 +124,7 @@ and WAITING counts the undelivered messages.
 		}
 		var rows [][]string
 		for _, s := range all {
-			if err := a.Print(s, func() error { return nil }); err != nil {
-				return err
-			}
+			a.PrintItem(s)
 			rows = append(rows, []string{s.Destination, s.Interval.String(), string(s.State), strconv.Itoa(s.Open), strconv.Itoa(s.Waiting), s.Reason})
 		}
 		switch {

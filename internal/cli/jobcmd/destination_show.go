@@ -84,15 +84,7 @@ func destinationList(a *command.App) *cobra.Command {
 		var rows [][]string
 		for _, d := range all {
 			l := destinationLine{d, d.SecretSet(), jobs[d.Name]}
-			if err := a.Print(l, func() error {
-				rows = append(rows, []string{l.Name, string(l.Kind), l.Address, l.allowed(), cmp.Or(strings.Join(l.Jobs, ", "), "-")})
-				return nil
-			}); err != nil {
-				return err
-			}
-		}
-		if a.JSON {
-			return nil
+			rows = a.List(rows, l, []string{l.Name, string(l.Kind), l.Address, l.allowed(), cmp.Or(strings.Join(l.Jobs, ", "), "-")})
 		}
 		return a.Table("NAME KIND ADDRESS ~ALLOWED ~JOBS", rows)
 	})

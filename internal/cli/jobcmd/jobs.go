@@ -73,9 +73,7 @@ func jobList(a *command.App, c *cobra.Command, kinds []job.Kind) *cobra.Command 
 			if len(kinds) > 0 && !slices.Contains(kinds, s.Kind) {
 				continue
 			}
-			if err := a.Print(s, func() error { rows = append(rows, jobRow(s)); return nil }); err != nil {
-				return err
-			}
+			rows = a.List(rows, s, jobRow(s))
 		}
 		switch {
 		case a.JSON:

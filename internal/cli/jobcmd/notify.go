@@ -170,9 +170,7 @@ func ruleRows(ctx context.Context, s *client.Session, buckets []string) (rows []
 func printRules(a *command.App, rows []ruleRow) error {
 	var cells [][]string
 	for _, r := range rows {
-		if err := a.Print(r, func() error { return nil }); err != nil {
-			return err
-		}
+		a.PrintItem(r)
 		events := strings.NewReplacer(notification.AllCreated, "put", notification.AllRemoved, "delete").Replace(strings.Join(r.Events, ","))
 		cells = append(cells, []string{r.Bucket, r.ID, r.Destination, events, cmp.Or(r.Prefix, "-"), cmp.Or(r.Suffix, "-"), string(r.State)})
 	}
