@@ -74,7 +74,7 @@ func (c *Client) AddExport(ctx context.Context, name, fileSystem string, uid, gi
 	}
 	// The marker keeps S3 clients from creating a bucket of this name. Writing the marker also clears the settings of
 	// an earlier bucket.
-	marker, err := s.MakeBucket(ctx, name, BucketSpec{ForExport: true})
+	marker, err := s.MakeBucket(ctx, name, BucketSpec{ForExport: true, AdminsPublish: true})
 	if foci.KindOf(err) == foci.PreconditionFailed && !o.KeepSettings {
 		return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: "the bucket already exists", Fix: "use another name, or first remove the bucket with foci bucket rm"}
 	}

@@ -84,6 +84,7 @@ func (h *newBucketHandlers) newBucketPage(w http.ResponseWriter, r *http.Request
 		if b.Erasure != nil {
 			v.Set("erasure", b.Erasure.Code)
 		}
+		v.Set("encryption", peer.Of(h.client).Layout().DefaultEncryption)
 		v.Set("compress", string(h.client.DefaultCompression()))
 		for _, g := range b.Groups {
 			if !b.Automatic {
@@ -177,6 +178,11 @@ func (h *newBucketHandlers) createBucket(w http.ResponseWriter, r *http.Request)
 	}
 	l := peer.Of(h.client).Layout()
 	o := &bucketadmin.Creation{BucketOptions: f.placement(l.IsAutomatic()), Encryption: client.Encryption{Key: f.Get("encryption")}, Lock: change.ObjectLock}
+	if o.Encryption.Key == l.DefaultEncryption { // The bucket follows the default, and needs no setting.
+		o.Encryption = client.Encryption{}
+	} else if r.PostForm.Has("encryption") {
+		o.BucketOptions.Encryption = &o.Encryption
+	}
 	o.Compression = cmp.Or(change.Compression, client.CompressionOff) // The form starts with the cluster's default.
 	o.DryRun, o.Why = true, "foci console: create bucket "+b.Name
 	if len(f.Errors) == 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -13,9 +14,12 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/keyring"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testserver"
@@ -138,7 +142,9 @@ func TestMasterKeyEncryptsNewBuckets(t *testing.T) {
 		run(t, c, "", "bucket", "create", "plain")
 		run(t, c, "", "bucket", "set", "plain", "--no-encrypt")
 		run(t, c, "", "bucket", "create", "ordinary")
-		want := map[string]string{"docs": keyring.Default, "ordinary": keyring.Default, "plain": ""}
+		run(t, c, "", "bucket", "create", "exempt", "--no-encrypt")
+		run(t, c, "buckets: {declared: {}, declared-plain: {encryption: ''}}", "apply", "-f", "-", "--yes", "--accept-risks")
+		want := map[string]string{"docs": keyring.Default, "ordinary": keyring.Default, "plain": "", "exempt": "", "declared": keyring.Default, "declared-plain": ""}
 		wantEncryption(t, c, want)
 
 		restored := testserver.Start(t, cfg)
@@ -160,6 +166,56 @@ func TestRestoreKeepsBucketsUnencrypted(t *testing.T) {
 		wantEncryption(t, whole, map[string]string{"ordinary": "", "locked": "", "later": keyring.Default})
 		restoreInto(t, old, part, "--bucket", "ordinary")
 		wantEncryption(t, part, map[string]string{"ordinary": ""})
+	})
+}
+
+func TestWriterCannotPublishAnAdministratorsBucket(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := testserver.Start(t, testserver.Config{})
+		admin, app := c.S3(0), addWriter(t, c)
+		publish := func(m *minio.Client, name string) error {
+			return m.SetBucketPolicy(t.Context(), name, `{"Version":"2012-10-17","Statement":[`+strings.ReplaceAll(allowReading, "{bucket}", name)+"]}")
+		}
+		makeBucket(t, admin, "by-s3", minio.MakeBucketOptions{})
+		makeBucket(t, app, "own", minio.MakeBucketOptions{})
+		run(t, c, "", "bucket", "create", "by-command")
+		run(t, c, "", "bucket", "create", "locked", "--object-lock")
+		run(t, c, "", "bucket", "create", "allowed")
+		run(t, c, "buckets: {allowed: {publishers: writers}, declared: {}}", "apply", "-f", "-", "--yes", "--accept-risks")
+		want := map[string]bool{"by-s3": false, "by-command": false, "locked": false, "declared": false, "own": true, "allowed": true}
+		for name, isAllowed := range want {
+			if err := publish(app, name); (err == nil) != isAllowed || err != nil && minio.ToErrorResponse(err).Code != minio.AccessDenied {
+				t.Errorf("the writer's public policy for bucket %s gets %v", name, err)
+			}
+		}
+		public := minio.PutObjectOptions{UserMetadata: map[string]string{"x-amz-acl": "public-read"}}
+		run(t, c, "buckets: {by-command: {ownership: BucketOwnerPreferred}}", "apply", "-f", "-", "--yes")
+		testwait.Until(t, time.Minute, "the refusal of a public ACL", func() error {
+			_, err := app.PutObject(t.Context(), "by-command", "a", strings.NewReader("x"), 1, public)
+			if minio.ToErrorResponse(err).Code != minio.AccessDenied {
+				return fmt.Errorf("the put has ended with %v", err)
+			}
+			return nil
+		})
+		must(t, publish(admin, "by-s3"))
+		must(t, publish(app, "by-s3")) // The policy is unchanged.
+		listing := run(t, c, "", "bucket", "ls")
+		if got := regexp.MustCompile(`(?m)^(\S+) .* public$`).ReplaceAllString(listing, "<$1>"); strings.Count(got, "<") != 3 || !strings.Contains(got, "<by-s3>") {
+			t.Errorf("foci bucket ls prints:\n%s", listing)
+		}
+
+		whole, part := testserver.Start(t, testserver.Config{}), testserver.Start(t, testserver.Config{})
+		restoreInto(t, c, whole)
+		for name, isAllowed := range want {
+			restoreInto(t, c, part, "--bucket", name)
+			publishers := map[bool]string{true: reserved.WritersPublish, false: reserved.AdminsPublish}[isAllowed]
+			for _, restored := range []*testserver.Cluster{whole, part} {
+				if got, err := catalog.New(restored.Client().Session(client.SessionOptions{}), time.Now).Publishers(t.Context(), name); got != publishers || err != nil {
+					t.Errorf("the restored bucket %s has the publishers %q, want %q: %v", name, got, publishers, err)
+				}
+			}
+		}
 	})
 }
 

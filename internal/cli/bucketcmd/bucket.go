@@ -60,7 +60,7 @@ func bucketCreate(a *command.App) *cobra.Command {
 	var o client.BucketOptions
 	var groups []uint
 	var keep client.Retention
-	var encrypt command.EncryptFlag
+	var encryption bucketEncryptionFlags
 	var locking bucketLockFlags
 	var coding ErasureFlags
 	wait := true
@@ -82,7 +82,10 @@ func bucketCreate(a *command.App) *cobra.Command {
 			}
 			o.Retention = &keep
 		}
-		if !wait && !encrypt.IsZero() {
+		if o.Encryption, err = encryption.setting(); err != nil {
+			return err
+		}
+		if !wait && !encryption.encrypt.IsZero() {
 			return command.Usagef("--encrypt cannot be combined with --wait=false: run foci bucket set --encrypt when the bucket is ready")
 		}
 		lock, err := locking.parseForCreate(c, wait)
@@ -97,7 +100,7 @@ func bucketCreate(a *command.App) *cobra.Command {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 			defer cancel()
-			return createBucket(ctx, a, cl, name, &bucketadmin.Creation{BucketOptions: o, Encryption: encrypt.Encryption, Lock: lock})
+			return createBucket(ctx, a, cl, name, &bucketadmin.Creation{BucketOptions: o, Encryption: encryption.encrypt.Encryption, Lock: lock})
 		})
 	}
 	locking.add(c)
@@ -110,7 +113,7 @@ func bucketCreate(a *command.App) *cobra.Command {
 	command.DurationVar(f, &keep.Age, "age", bucketadmin.DefaultAge, "minimum time to keep a version after it is replaced")
 	f.BoolVar(&wait, "wait", true, "wait until the bucket is usable; with --wait=false, return once creation has started")
 	f.BoolVar(&o.DryRun, "dry-run", false, "only check whether the bucket can be created")
-	encrypt.AddDefault(c)
+	encryption.add(c)
 	r.Add(a, c)
 	return c
 }

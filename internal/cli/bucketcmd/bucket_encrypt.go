@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 )
 
-// bucketEncryptionFlags are the flags of foci bucket set for the default encryption.
+// bucketEncryptionFlags are the flags of foci bucket create and set for the default encryption.
 type bucketEncryptionFlags struct {
 	encrypt command.EncryptFlag
 	off     bool

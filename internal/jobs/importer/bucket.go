@@ -210,7 +210,7 @@ func (b *bucket) open(ctx context.Context, want *layoutSettings) (err error) {
 
 // create creates the bucket with the source's versioning, object lock and default encryption.
 func (b *bucket) create(ctx context.Context, want *layoutSettings) error {
-	spec := client.BucketSpec{ObjectLock: want.lock, Encryption: want.encryption.OrDefault(), Why: b.Why}
+	spec := client.BucketSpec{ObjectLock: want.lock, Encryption: want.encryption.OrDefault(), Why: b.Why, AdminsPublish: true}
 	if b.sourceVersioned && want.lock == nil {
 		spec.Versioning = want.versioning
 	}

@@ -54,7 +54,7 @@ func (t *fociTarget) Prepare(ctx context.Context) (notes []string, err error) {
 	if bucket == t.src.Bucket && isSameCluster(t.src.Client, t.dst) {
 		return nil, withFix(foci.Errorf(foci.Invalid, "the destination is bucket %s itself", bucket), "choose another cluster or another bucket")
 	}
-	spec := client.BucketSpec{Versioning: source.Versioning, ObjectLock: source.ObjectLock, Why: fociWhy} // The default retention protects the writes after a failover.
+	spec := client.BucketSpec{Versioning: source.Versioning, ObjectLock: source.ObjectLock, Why: fociWhy, AdminsPublish: true} // The default retention protects the writes after a failover.
 	if t.spec.isTrial {
 		spec.Versioning = client.VersioningOff
 	}

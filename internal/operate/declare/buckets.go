@@ -286,6 +286,9 @@ func (buckets) plan(ctx context.Context, p *Plan, e *entry, old, next bucket) er
 		}
 	}
 	b := &bucketChange{e, p, old, next}
+	if b.isNew() && e.has("encryption") && next.Export == nil { // An empty name exempts the bucket from the cluster's default.
+		b.old.Encryption = peer.Of(p.cl).Layout().DefaultEncryption
+	}
 	place := b.planPlacement
 	if old.Export != nil || next.Export != nil {
 		place = b.planExport

@@ -52,7 +52,7 @@ func (h Handlers) Create() error {
 	if err := h.authorizeSettings(tags, acl); err != nil {
 		return err
 	}
-	spec := client.BucketSpec{Why: "S3 CreateBucket " + h.Req.Bucket}
+	spec := client.BucketSpec{Why: "S3 CreateBucket " + h.Req.Bucket, AdminsPublish: h.Access.IsAdmin()}
 	if spec.Records, err = catalog.NewRecords(tags, owns, acl); err != nil {
 		return err
 	}
