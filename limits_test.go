@@ -66,7 +66,7 @@ func clusterLimits(t *testing.T) [][2]string {
 		{"backends of a cluster", fmt.Sprint(foci.MaxBackends)},
 		{"addresses of a node", fmt.Sprint(foci.MaxAddrs)},
 		{"clock of a writer ahead of the nodes", fmt.Sprintf("%.0f seconds", foci.MaxClockAhead.Seconds())},
-		{"users and buckets that a container or the Helm chart declares", fmt.Sprintf("%d of each", constantIn(t, "internal/operate/provision", "MaxItems"))},
+		{"users and buckets that a container or the Helm chart declares", fmt.Sprintf("%d of each", constantIn(t, "internal/server/container", "MaxItems"))},
 		{"disks of a pod", fmt.Sprint(constantIn(t, "internal/server/container", "MaxDisks"))},
 	}
 }

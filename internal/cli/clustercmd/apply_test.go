@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/server/container"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -113,8 +113,8 @@ func TestApplyRepairsAnInterruptedRun(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, dir := startKeyed(t), t.TempDir()
 		cl, key := c.Client(), c.key
-		d := provision.Declaration{Users: []provision.User{{Name: "chart", Rights: "*=rw", Secret: "the-chart-secret"}}}
-		if err := provision.Apply(t.Context(), cl, auth.FixedKeys(key), &d, slog.New(slog.DiscardHandler)); err != nil {
+		d := container.Declaration{Users: []container.User{{Name: "chart", Rights: "*=rw", Secret: "the-chart-secret"}}}
+		if err := d.Apply(t.Context(), cl, auth.FixedKeys(key), slog.New(slog.DiscardHandler)); err != nil {
 			t.Fatal(err)
 		}
 		clitest.WantOutput(t, true, "(?s)^no changes.*user chart is not pruned", declared(t, dir, "users: {}", "--prune", "--yes")...)

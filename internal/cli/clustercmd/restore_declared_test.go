@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/buckets/lifecycle"
 	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/server/container"
 	"github.com/foci-store/foci/internal/testing/authtest"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
@@ -26,15 +26,15 @@ func TestRestoreIntoDeclaredCluster(t *testing.T) {
 		key, dir := auth.Key{1}, t.TempDir()
 		keys := auth.FixedKeys(key)
 		clitest.Setenv(t, "FOCI_CREDENTIAL", authtest.File(t, authtest.Authority(t, key), "root", "*=rw,admin"))
-		start := func(secret string, buckets ...provision.Bucket) *client.Client {
+		start := func(secret string, buckets ...container.Bucket) *client.Client {
 			c := clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(key) })
 			cl := client.Hosted(c.Nodes[0].Peer())
 			t.Cleanup(func() { _ = cl.Close() })
-			d := provision.Declaration{Root: &provision.User{Name: "admin", Rights: "admin,*=rw", Secret: secret}, Buckets: buckets}
+			d := container.Declaration{Root: &container.User{Name: "admin", Rights: "admin,*=rw", Secret: secret}, Buckets: buckets}
 			for _, name := range []string{"fenced", "paused", "gone"} {
-				d.Users = append(d.Users, provision.User{Name: name, Rights: "*=rw", Secret: secret})
+				d.Users = append(d.Users, container.User{Name: name, Rights: "*=rw", Secret: secret})
 			}
-			if err := provision.Apply(t.Context(), cl, keys, &d, slog.New(slog.DiscardHandler)); err != nil {
+			if err := d.Apply(t.Context(), cl, keys, slog.New(slog.DiscardHandler)); err != nil {
 				t.Fatal(err)
 			}
 			return cl
@@ -46,14 +46,14 @@ func TestRestoreIntoDeclaredCluster(t *testing.T) {
 			}
 			return pair
 		}
-		old := start("the-old-secret", provision.Bucket{Name: "photos"})
+		old := start("the-old-secret", container.Bucket{Name: "photos"})
 		clitest.MustRun(t, "user", "add", "alice")
 		adminsKey, alicesKey := addKey(old, "admin"), addKey(old, "alice")
 		fencedKey, pausedKey := addKey(old, "fenced"), addKey(old, "paused")
 		restrictDeclaredUsers(t, old)
 		clitest.MustRun(t, "backups", "create", "--plain", dir)
 
-		start("the-new-secret", provision.Bucket{Name: "photos"})
+		start("the-new-secret", container.Bucket{Name: "photos"})
 		if code, _, errs := clitest.Run(t, "restore", dir); code == 0 || !strings.Contains(errs, "declare the buckets after the restore") {
 			t.Errorf("a restore over a declared bucket exits with %d: %s", code, errs)
 		}

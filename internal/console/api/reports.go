@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/operate/doctor"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -93,7 +93,7 @@ func listUsage(ctx context.Context, c *call) (any, error) {
 
 func getUsage(ctx context.Context, c *call) (any, error) {
 	s, missing := c.session(), foci.Errorf(foci.NotFound, "there is no bucket %q", foci.Clip(c.name))
-	if provision.CheckBucketName(c.name) != nil {
+	if declare.CheckBucketName(c.name) != nil {
 		return nil, missing
 	}
 	switch exists, err := s.BucketExists(ctx, c.name); {

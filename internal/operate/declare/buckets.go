@@ -18,7 +18,6 @@ import (
 	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/throttle"
@@ -258,6 +257,14 @@ func (buckets) references(_ string, b bucket) (all []reference) {
 	return all
 }
 
+// CheckBucketName fails with Invalid unless a declaration or a request can name the bucket.
+func CheckBucketName(name string) error {
+	if rights.IsReserved(name) {
+		return invalid("bucket %q: the name is reserved for the cluster's own use; choose another name", foci.Clip(name))
+	}
+	return foci.ValidateBucket(name)
+}
+
 // bucketChange plans the changes to one bucket.
 type bucketChange struct {
 	*entry
@@ -272,7 +279,7 @@ func (b *bucketChange) add(when phase, run action) { b.p.add(when, b.entry, run)
 func (b *bucketChange) pins(setting string) bool { return b.p.options.Direct && b.has(setting) }
 
 func (buckets) plan(ctx context.Context, p *Plan, e *entry, old, next bucket) error {
-	if err := provision.CheckBucketName(e.name); err != nil && !p.options.Direct {
+	if err := CheckBucketName(e.name); err != nil && !p.options.Direct {
 		return e.fail("", err)
 	}
 	if p.fileSystems[e.name] {

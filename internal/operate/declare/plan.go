@@ -11,10 +11,11 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/identity/account"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/remote/table"
 )
 
 // Options configures a plan.
@@ -28,6 +29,8 @@ type Options struct {
 	// Such a request cannot be conditional. It supports no jobs, and of a bucket only the settings in the layout, the
 	// limit and the publishers.
 	Direct bool
+	// SkipDigests is for a caller with its own record of secrets. Every secret then counts as changed.
+	SkipDigests bool
 	// Getenv returns the environment variables that hold secrets.
 	Getenv func(name string) string
 	// Timeout limits the creation of one bucket.
@@ -171,13 +174,19 @@ func (p *Plan) addRemoval(i id, f *file, section string, r remover) {
 	p.addEntry(e)
 }
 
+// DeployedUsers returns the names of the users that a container or a pod has ever declared.
+func DeployedUsers(ctx context.Context, s *client.Session) ([]string, error) {
+	records := table.New[any](s, reserved.Bucket, reserved.Declared+reserved.Users)
+	return table.Collect(ctx, records, func(_ context.Context, name string) (string, error) { return name, nil })
+}
+
 // protectProvisioned keeps a prune from removing the users that a container or the Helm chart has declared. The
 // deployment would not create those users again.
 func (p *Plan) protectProvisioned(ctx context.Context) error {
 	if !p.options.Prune || len(p.declaration.filesWith("users")) == 0 {
 		return nil
 	}
-	names, err := provision.UserNames(ctx, p.session)
+	names, err := DeployedUsers(ctx, p.session)
 	for _, name := range names {
 		if _, exists := p.old.Users[name]; exists && !p.declaration.lists("users", name) {
 			p.protected[id{aUser, name}] = true

@@ -17,7 +17,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 	"github.com/foci-store/foci/internal/identity/account"
-	"github.com/foci-store/foci/internal/operate/provision"
 )
 
 // FieldError reports an invalid field in a request.
@@ -249,7 +248,7 @@ func (r *Request) addRemoval(ctx context.Context, p *Plan, f *file) error {
 	if target.noun != aUser {
 		return nil
 	}
-	provisioned, err := provision.UserNames(ctx, p.session)
+	provisioned, err := DeployedUsers(ctx, p.session)
 	if slices.Contains(provisioned, r.name) {
 		e.risk("a container or the Helm chart has declared the user, and will not create the user again")
 	}

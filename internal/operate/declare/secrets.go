@@ -184,7 +184,7 @@ func (p *Plan) openDigests(ctx context.Context) error {
 
 // isStored reports whether a plan has stored the text as the slot's present secret.
 func (p *Plan) isStored(ctx context.Context, s secretSlot, text string) (bool, error) {
-	if p.options.Direct {
+	if p.options.Direct || p.options.SkipDigests {
 		return false, nil
 	}
 	if err := p.openDigests(ctx); err != nil {
@@ -199,7 +199,7 @@ func (p *Plan) isStored(ctx context.Context, s secretSlot, text string) (bool, e
 
 // rememberSecret records the digest of a secret that has just been stored.
 func (p *Plan) rememberSecret(ctx context.Context, s secretSlot, text string) error {
-	if p.options.Direct {
+	if p.options.Direct || p.options.SkipDigests {
 		return nil
 	}
 	session := peer.With(p.session, peer.Options{Ordinary: s.isNew()}) // Storing a new resource's secret revokes nothing, so it is an ordinary write.

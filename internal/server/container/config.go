@@ -9,23 +9,23 @@ import (
 	"github.com/foci-store/foci/internal/server/settings"
 )
 
-// table is a table of a configuration file.
-type table = map[string]any
+// tomlTable is a table of a configuration file.
+type tomlTable = map[string]any
 
 // parseTable parses the text of a configuration file. Its errors give the line and the key.
-func parseTable(text []byte) (table, error) {
+func parseTable(text []byte) (tomlTable, error) {
 	if _, err := settings.Parse(text); err != nil {
 		return nil, err
 	}
-	t := table{}
+	t := tomlTable{}
 	return t, toml.Unmarshal(text, &t)
 }
 
 // addDefaults sets the keys that t lacks, also within its tables.
-func addDefaults(t, defaults table) {
+func addDefaults(t, defaults tomlTable) {
 	for key, value := range defaults {
-		own, isTable := t[key].(table)
-		inner, hasInner := value.(table)
+		own, isTable := t[key].(tomlTable)
+		inner, hasInner := value.(tomlTable)
 		switch {
 		case t[key] == nil:
 			t[key] = value
@@ -37,15 +37,15 @@ func addDefaults(t, defaults table) {
 
 // yieldToCertificate removes a default that would conflict with a certificate. It does so only if t configures a certificate
 // in the same section.
-func yieldToCertificate(t, defaults table, section, key string) {
-	own, _ := t[section].(table)
-	if inner, ok := defaults[section].(table); ok && own["cert"] != nil {
+func yieldToCertificate(t, defaults tomlTable, section, key string) {
+	own, _ := t[section].(tomlTable)
+	if inner, ok := defaults[section].(tomlTable); ok && own["cert"] != nil {
 		delete(inner, key)
 	}
 }
 
 // encodeConfig returns the text of a configuration file, and the validated settings that it holds.
-func encodeConfig(t table) ([]byte, *settings.Node, error) {
+func encodeConfig(t tomlTable) ([]byte, *settings.Node, error) {
 	text, err := toml.Marshal(t)
 	if err != nil {
 		return nil, nil, err

@@ -17,7 +17,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/identity/account"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/s3ca"
@@ -66,8 +65,8 @@ const meshPort = "1025"
 // environment holds the parsed variables of foci container, or the equivalent flags of foci serve. A zero field means that its
 // setting is not given.
 type environment struct {
-	declared provision.Declaration
-	settings table
+	declared Declaration
+	settings tomlTable
 	address  route.Address
 	name     string
 	join     []string
@@ -78,7 +77,7 @@ type environment struct {
 	limit    int64
 	secret   *invite.Secret
 	cluster  string
-	s3       table // s3 holds the settings under [s3] that have their own variables.
+	s3       tomlTable // s3 holds the settings under [s3] that have their own variables.
 
 	allowsSystemDisk bool
 	fs               vfs.FS
@@ -111,7 +110,7 @@ func newEnvironment(fsys vfs.FS) *environment {
 		}
 		return v
 	}
-	return &environment{settings: table{}, s3: table{}, fs: fsys, volumeOf: volumeOf, fstabPath: mounts.FstabPath}
+	return &environment{settings: tomlTable{}, s3: tomlTable{}, fs: fsys, volumeOf: volumeOf, fstabPath: mounts.FstabPath}
 }
 
 // readVariable returns the value of a variable, or the content of the file that NAME_FILE names.
@@ -155,7 +154,7 @@ func parseEnvironment(fsys vfs.FS, values map[string]string) (*environment, erro
 	case (access == "") != (secret == ""):
 		return nil, foci.Errorf(foci.Invalid, "only one of %s and %s is set: set both", envAccessKey, envSecretKey)
 	case access != "":
-		e.declared.Root = &provision.User{Name: access, Rights: rights.Full().String(), Secret: secret}
+		e.declared.Root = &User{Name: access, Rights: rights.Full().String(), Secret: secret}
 		if auth.CheckClientName(access) != nil { // The value is left out, because it may be the secret.
 			return nil, foci.Errorf(foci.Invalid, "%s: want 1 to %d letters, digits, '-', '.', '_', '@' and '+'", envAccessKey, auth.MaxName)
 		}
@@ -246,7 +245,7 @@ func (e *environment) parse(name, value string) (err error) {
 	switch name {
 	case envBuckets:
 		for _, bucket := range list {
-			e.declared.Buckets = append(e.declared.Buckets, provision.Bucket{Name: bucket})
+			e.declared.Buckets = append(e.declared.Buckets, Bucket{Name: bucket})
 		}
 	case envCompress:
 		e.declared.Compress, err = client.ParseCompression(value)
@@ -307,11 +306,11 @@ func parseAddress(text string) (route.Address, error) {
 
 // checkSettings refuses the settings that the container or another variable controls.
 func (e *environment) checkSettings() error {
-	if disk, _ := e.settings["disk"].(table); disk["index_dir"] != nil && e.indexDir != "" {
+	if disk, _ := e.settings["disk"].(tomlTable); disk["index_dir"] != nil && e.indexDir != "" {
 		return foci.Errorf(foci.Invalid, "%s must not set disk.index_dir: %s is also set", envSettings, envIndexDir)
 	}
 	for _, c := range [][2]string{{"plain_http", envPlainHTTP}, {"names", envS3Names}} {
-		if s3, _ := e.settings["s3"].(table); s3[c[0]] != nil && e.s3[c[0]] != nil {
+		if s3, _ := e.settings["s3"].(tomlTable); s3[c[0]] != nil && e.s3[c[0]] != nil {
 			return foci.Errorf(foci.Invalid, "%s must not set s3.%s: %s is also set", envSettings, c[0], c[1])
 		}
 	}

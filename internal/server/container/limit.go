@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
@@ -33,7 +32,7 @@ func (n *Node) applyLimit(ctx context.Context) {
 	}
 	err := retry(ctx, n.log, "the limit of the node's disks cannot be set yet", func() error {
 		err := n.requestLimit(ctx)
-		if provision.IsRefusal(err) {
+		if IsRefusal(err) {
 			return fatal{err}
 		}
 		return err

@@ -13,7 +13,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -166,10 +165,10 @@ func (m *machine) sizesOf(dirs []string) []int64 {
 	return sizes
 }
 
-func (m *machine) declaration() (*provision.Declaration, error) {
+func (m *machine) declaration() (*Declaration, error) {
 	d, s := m.env.declared, m.vol.state()
 	if d.Root == nil && s.SecretKey != "" {
-		d.Root = &provision.User{Name: s.AccessKey, Rights: rights.Full().String(), Secret: s.SecretKey}
+		d.Root = &User{Name: s.AccessKey, Rights: rights.Full().String(), Secret: s.SecretKey}
 	}
 	return &d, nil
 }
@@ -217,7 +216,7 @@ func (m *machine) updateLayout(ctx context.Context) {
 	if m.env.hasFlags { // A container gets its address from its variables at each start.
 		err := retry(ctx, m.log, "cannot record the node's addresses yet", func() error {
 			err := m.served.RecordAddresses(ctx)
-			if provision.IsRefusal(err) {
+			if IsRefusal(err) {
 				return fatal{err}
 			}
 			return err

@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
@@ -51,7 +50,7 @@ type Node struct {
 	// pickGroup returns the group in which the node joins a layout, or 0 for automatic placement.
 	pickGroup func(context.Context, *layout.Layout) (foci.Group, error)
 	// declared returns the users and buckets. If some secrets are missing, it returns the rest and an error.
-	declared func() (*provision.Declaration, error)
+	declared func() (*Declaration, error)
 	// upkeep, unless it is nil, runs when the node has started, and then periodically.
 	upkeep func(context.Context)
 
@@ -128,9 +127,9 @@ func (n *Node) provision(ctx context.Context) {
 	err = retry(ctx, n.log, "the declared users and buckets cannot be created yet", func() error {
 		keys, err := auth.LoadKeys(files.OS(), n.vol.path(credential.KeyFile), nil)
 		if err == nil {
-			err = provision.Apply(ctx, client.Hosted(n.served.Peer()), keys, d, n.log)
+			err = d.Apply(ctx, client.Hosted(n.served.Peer()), keys, n.log)
 		}
-		if provision.IsRefusal(err) {
+		if IsRefusal(err) {
 			return fatal{err}
 		}
 		return err
@@ -146,7 +145,7 @@ func (n *Node) provision(ctx context.Context) {
 // disableUnlisted disables the users that were removed from a pod's values, unless this node has already applied the
 // same roster. A changed Secret does not change the roster. During a rollout, a pod with the former values therefore
 // does not disable the users that the new values add.
-func (n *Node) disableUnlisted(ctx context.Context, r *provision.Roster) error {
+func (n *Node) disableUnlisted(ctx context.Context, r *Roster) error {
 	if r == nil {
 		return nil
 	}
@@ -155,8 +154,8 @@ func (n *Node) disableUnlisted(ctx context.Context, r *provision.Roster) error {
 		return nil
 	}
 	err := retry(ctx, n.log, "the users that have left the Helm values cannot be disabled yet", func() error {
-		err := provision.DisableUnlisted(ctx, client.Hosted(n.served.Peer()), r, n.log)
-		if provision.IsRefusal(err) {
+		err := r.disableUnlisted(ctx, client.Hosted(n.served.Peer()), n.log)
+		if IsRefusal(err) {
 			return fatal{err}
 		}
 		return err

@@ -17,7 +17,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/node/identity"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/kubeapi"
@@ -82,7 +81,7 @@ func PreparePod(ctx context.Context, h hostenv.Host, dir string, log *slog.Logge
 	p.host = h
 	p.limit = diskLimit{int64(spec.DiskLimit), "the value diskLimit"}
 	p.pickGroup, p.upkeep = p.group, p.keepUp
-	p.declared = func() (*provision.Declaration, error) { return spec.declaration(vol.state()) }
+	p.declared = func() (*Declaration, error) { return spec.declaration(vol.state()) }
 	// The pod needs its name and addresses before it knows whether the automatic endpoints apply. The chart's value
 	// "settings" may be valid only with those endpoints, or only without them, so try both.
 	if _, p.config, err = spec.config(getenv(envPodName), false); err != nil {

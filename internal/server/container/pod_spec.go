@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -60,8 +59,8 @@ type podSpec struct {
 
 	// Settings are defaults for foci.toml. AutoSettings are further defaults that apply only if the pods have created
 	// the cluster. In any other cluster, an upgrade must not open new endpoints.
-	Settings     table `json:"settings"`
-	AutoSettings table `json:"autoSettings"`
+	Settings     tomlTable `json:"settings"`
+	AutoSettings tomlTable `json:"autoSettings"`
 
 	// Root is the directory with the files accessKey and secretKey of the root user. Empty selects the generated user.
 	Root  string `json:"root"`
@@ -70,7 +69,7 @@ type podSpec struct {
 		Rights string `json:"rights"`
 		Secret string `json:"secret"` // Secret is the path of the file with the user's secret.
 	} `json:"users"`
-	Buckets []provision.Bucket `json:"buckets"`
+	Buckets []Bucket `json:"buckets"`
 	// Compress is the default compression for new buckets. Empty leaves the cluster's default as it is.
 	Compress client.Compression `json:"compress"`
 }
@@ -102,7 +101,7 @@ func parsePodSpec(text string) (*podSpec, error) {
 	case s.copies() < 1 || s.copies() > foci.MaxGroups:
 		return nil, foci.Errorf(foci.Invalid, "%d groups or zones: want 1 to %d", s.copies(), foci.MaxGroups)
 	}
-	return s, (&provision.Declaration{Buckets: s.Buckets, Compress: s.Compress}).Check()
+	return s, (&Declaration{Buckets: s.Buckets, Compress: s.Compress}).Check()
 }
 
 // copies returns how many replicas of each object a new cluster has once it has grown.
@@ -142,8 +141,8 @@ func (s *podSpec) isUnmounted(claim string, replicas int) bool {
 
 // declaration reads the secrets of the declared users. It leaves out a user whose secret is missing or invalid, because a
 // node must start even if such a Secret has been deleted.
-func (s *podSpec) declaration(generated volumeState) (*provision.Declaration, error) {
-	d := &provision.Declaration{Buckets: s.Buckets, Compress: s.Compress, Roster: &provision.Roster{Release: s.Release}}
+func (s *podSpec) declaration(generated volumeState) (*Declaration, error) {
+	d := &Declaration{Buckets: s.Buckets, Compress: s.Compress, Roster: &Roster{Release: s.Release}}
 	var errs []error
 	read := func(path string) string {
 		text, err := readOptional(path)
@@ -153,12 +152,12 @@ func (s *podSpec) declaration(generated volumeState) (*provision.Declaration, er
 		errs = append(errs, err)
 		return strings.TrimSpace(string(text))
 	}
-	valid := func(u *provision.User) bool {
+	valid := func(u *User) bool {
 		err := u.Check()
 		errs = append(errs, err)
 		return err == nil
 	}
-	root := provision.User{Name: generated.AccessKey, Rights: rights.Full().String(), Secret: generated.SecretKey}
+	root := User{Name: generated.AccessKey, Rights: rights.Full().String(), Secret: generated.SecretKey}
 	if s.Root != "" {
 		root.Name, root.Secret = read(filepath.Join(s.Root, accessKeyField)), read(filepath.Join(s.Root, secretKeyField))
 	}
@@ -167,7 +166,7 @@ func (s *podSpec) declaration(generated volumeState) (*provision.Declaration, er
 	}
 	for _, u := range s.Users {
 		d.Roster.Names = append(d.Roster.Names, u.Name)
-		user := provision.User{Name: u.Name, Rights: u.Rights, Secret: read(u.Secret)}
+		user := User{Name: u.Name, Rights: u.Rights, Secret: read(u.Secret)}
 		switch {
 		case user.Name == root.Name:
 			errs = append(errs, fmt.Errorf("user %s has the name of the root user: choose another name", user.Name))

@@ -79,8 +79,8 @@ func writeFile(t *testing.T, dir, name, text string) string {
 func TestPodConfig(t *testing.T) {
 	s := &podSpec{
 		Config:       writeFile(t, t.TempDir(), "foci.toml", "name = 'POD'\nkey = 'cluster.key'\n[console]\nlisten = ':8001'\n"),
-		Settings:     table{"console": table{"listen": ":9001", "self_signed": true}},
-		AutoSettings: table{"s3": table{"listen": ":9000"}},
+		Settings:     tomlTable{"console": tomlTable{"listen": ":9001", "self_signed": true}},
+		AutoSettings: tomlTable{"s3": tomlTable{"listen": ":9000"}},
 	}
 	for generated, s3 := range map[bool]string{true: ":9000", false: ""} {
 		_, c, err := s.config("foci-1", generated)

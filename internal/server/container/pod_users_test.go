@@ -10,7 +10,6 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/identity/account"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -45,7 +44,7 @@ func (c chartUsers) upgrade(pod *Node, release string, names ...string) {
 	spec, err := parsePodSpec(fmt.Sprintf(`{"release": %q, "secret": "keys", "config": "foci.toml", "disks": 1, "protocol": %d, "root": %q, "users": %s}`,
 		release, wire.Protocol, c.secrets, list))
 	must(c.T, err)
-	pod.declared = func() (*provision.Declaration, error) { return spec.declaration(volumeState{}) }
+	pod.declared = func() (*Declaration, error) { return spec.declaration(volumeState{}) }
 	pod.provision(c.Context())
 }
 

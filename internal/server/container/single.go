@@ -18,7 +18,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/core/startup"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/server/contexts"
 	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/server/hostenv"
@@ -66,7 +65,7 @@ func PrepareSingle(ctx context.Context, h hostenv.Host, dir string, log *slog.Lo
 	n := &Node{
 		ConfigFile: vol.path(singleConfig), host: h, vol: vol, log: log, groups: usualReplicas, disks: 1,
 		limit:    diskLimit{e.limit, envDiskLimit},
-		declared: func() (*provision.Declaration, error) { return &e.declared, nil },
+		declared: func() (*Declaration, error) { return &e.declared, nil },
 		Placing:  Placing{Place: e.place},
 	}
 	n.pickGroup = func(ctx context.Context, l *layout.Layout) (foci.Group, error) {
@@ -173,7 +172,7 @@ func nameFrom(hostname string) string {
 }
 
 // config returns the node's settings.
-func (e *environment) config(hostname string) table {
+func (e *environment) config(hostname string) tomlTable {
 	address, err := e.address, error(nil)
 	if address == (route.Address{}) {
 		if address, err = parseAddress(hostname); err != nil {
@@ -184,18 +183,18 @@ func (e *environment) config(hostname string) table {
 	if address.Family == route.IPv6 {
 		everywhere = "::"
 	}
-	defaults := table{
+	defaults := tomlTable{
 		"key": credential.KeyFile, "metrics": "127.0.0.1:9100",
-		"address": []table{{"addr": address.String(), "listen": net.JoinHostPort(everywhere, strconv.Itoa(int(address.Port)))}},
-		"s3":      table{"listen": ":9000"},
-		"console": table{"listen": ":9001", "self_signed": true},
+		"address": []tomlTable{{"addr": address.String(), "listen": net.JoinHostPort(everywhere, strconv.Itoa(int(address.Port)))}},
+		"s3":      tomlTable{"listen": ":9000"},
+		"console": tomlTable{"listen": ":9001", "self_signed": true},
 	}
-	addDefaults(defaults, table{"s3": e.s3})
+	addDefaults(defaults, tomlTable{"s3": e.s3})
 	if e.join != nil {
 		defaults["seeds"] = e.join
 	}
 	if e.indexDir != "" {
-		defaults["disk"] = table{"index_dir": e.indexDir}
+		defaults["disk"] = tomlTable{"index_dir": e.indexDir}
 	}
 	yieldToCertificate(e.settings, defaults, "console", "self_signed")
 	addDefaults(e.settings, defaults)

@@ -138,7 +138,6 @@ var layers = []layer{
 	{"internal/backup/s3repo", 18},
 	{"internal/backup", 19},
 	{"internal/jobs", 20},
-	{"internal/operate/provision", 19},
 	{"internal/operate/doctor", 19},
 	{"internal/operate/alerts", 21},
 	{"internal/operate/declare", 22},
@@ -155,7 +154,7 @@ var layers = []layer{
 	{"internal/server/contexts", 16},
 	{"internal/server/kubeapi", 20},
 	{"internal/server/settings", 20},
-	{"internal/server/container", 21},
+	{"internal/server/container", 23},
 	{"internal/server", 25},
 
 	{"internal/cli/bench", 20},

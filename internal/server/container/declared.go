@@ -1,33 +1,36 @@
-// Package provision creates the users and buckets that a deployment declares, such as those in the values of the Helm chart.
-//
-// The cluster keeps a record of the declaration that was last applied to each user and bucket. [Apply] changes only the
-// fields in which the present declaration differs from that record. An administrator's change therefore lasts until the
-// declaration of the same field changes, and a user or bucket that an administrator has removed stays removed. Once a
-// declaration has replaced a key, another node's variables may be outdated and still hold the old key. Only the node or
-// the Helm release that declared the current key can therefore bring the old key back. [DisableUnlisted] disables the
-// users that were removed from the values of a Helm release.
-//
-// Every write is a compare-and-set or is idempotent, so several nodes may apply the same declaration at once.
-//
-// The package has no goroutines and no locks.
-package provision
+package container
 
 import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/buckets/bucketlayout"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
+
+// A deployment declares users and buckets in variables or in the values of the Helm chart. The cluster keeps a record of
+// the declaration that was last applied to each user and bucket. [Declaration.Apply] requests only the settings in which
+// the present declaration differs from that record, and package declare validates and performs the requests.
+//
+// An administrator's change therefore lasts until the declaration of the same setting changes, and a user or bucket that
+// an administrator has removed stays removed. Once a declaration has replaced a key, another node's variables may be
+// outdated and still hold the old key. Only the node or the Helm release that declared the current key can therefore
+// bring the old key back.
+//
+// Every write is a compare-and-set or is idempotent, so several nodes may apply the same declaration at once.
 
 // MaxItems is the maximum number of users, and of buckets, in a declaration.
 const MaxItems = 256
@@ -35,7 +38,7 @@ const MaxItems = 256
 // Declaration lists users and buckets.
 type Declaration struct {
 	// Root is the deployment's main user, or nil. When its name changes, the user with the former name is removed. In
-	// contrast, [Apply] does not remove a user or bucket that is dropped from the lists.
+	// contrast, [Declaration.Apply] does not remove a user or bucket that is dropped from the lists.
 	Root    *User
 	Users   []User
 	Buckets []Bucket
@@ -90,8 +93,8 @@ func (d *Declaration) Digest() string {
 // Apply applies a declaration. It needs an administrator's or a node's client, and the cluster keys.
 //
 // Apply continues past a user or bucket that the cluster refuses, and stops at any other error. It is safe to repeat.
-// It fails with PreconditionFailed if another node has changed a record first.
-func Apply(ctx context.Context, cl *client.Client, keys *auth.Keys, d *Declaration, log *slog.Logger) (refused error) {
+// It fails with PreconditionFailed or Conflict if another node has made a change first.
+func (d *Declaration) Apply(ctx context.Context, cl *client.Client, keys *auth.Keys, log *slog.Logger) (refused error) {
 	if err := d.Check(); err != nil {
 		return err
 	}
@@ -124,7 +127,7 @@ func Apply(ctx context.Context, cl *client.Client, keys *auth.Keys, d *Declarati
 	return refused
 }
 
-// IsRefusal reports whether an error of [Apply] lasts until someone changes the declaration or the cluster.
+// IsRefusal reports whether an error of [Declaration.Apply] lasts until someone changes the declaration or the cluster.
 func IsRefusal(err error) bool {
 	kind := foci.KindOf(err)
 	return kind == foci.Invalid || kind == foci.Denied
@@ -139,6 +142,42 @@ type applier struct {
 	source  string // source identifies who declares the secrets: the Helm release, whose pods share their Secrets, or else the node.
 }
 
+// requestTimeout limits the creation of a bucket.
+const requestTimeout = time.Minute
+
+// request performs a request, unless it has no settings. No operator is present to confirm a risk, so the declaration
+// itself counts as the confirmation. If refusal is not nil, a request with a risk fails with that error instead.
+func (a applier) request(ctx context.Context, in declare.Collection, action, name string, s declare.Settings, refusal error) error {
+	if len(s) == 0 {
+		return nil
+	}
+	_, err := in.Perform(ctx, a.session.Client(), action, name, s, declare.Call{
+		AcceptRisks: refusal == nil, SkipDigests: true, Timeout: requestTimeout,
+		Why: "a declared " + in.Noun, Confirm: func(declare.Edit) error { return refusal },
+	})
+	return err
+}
+
+// compressionRecord holds the default compression that was last applied.
+type compressionRecord struct {
+	Compress client.Compression `json:"compress"`
+}
+
+// defaultCompression sets the compression of new buckets, unless the same default has been applied before.
+func (a applier) defaultCompression(ctx context.Context, c client.Compression) error {
+	const key = "compression"
+	records := declared[compressionRecord](a.session, "")
+	last, version, err := records.Get(ctx, key)
+	if err != nil || last.Compress == c {
+		return err
+	}
+	if err := bucketlayout.SetDefaultCompression(ctx, a.session.Client(), c, "the declared default"); err != nil {
+		return err
+	}
+	_, err = records.Put(ctx, key, compressionRecord{c}, version)
+	return err
+}
+
 // declared returns the table of the applied declarations of one type. Its records have names such as
 // provisioned/user/alice.
 func declared[T any](s *client.Session, prefix string) table.Table[T] {
@@ -146,8 +185,8 @@ func declared[T any](s *client.Session, prefix string) table.Table[T] {
 }
 
 func about(kind, name string, err error) error {
-	if err == nil {
-		return nil
+	if _, isNamed := errors.AsType[*declare.FieldError](err); isNamed || err == nil {
+		return err
 	}
 	return fmt.Errorf("%s %s: %w", kind, name, err)
 }

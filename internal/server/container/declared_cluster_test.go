@@ -1,4 +1,4 @@
-package integration
+package container
 
 import (
 	"cmp"
@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 	"github.com/foci-store/foci/internal/buckets/bucketlayout"
+	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/identity/account"
-	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -39,11 +39,11 @@ func (f provisionRig) must(err error) {
 	}
 }
 
-func (f provisionRig) try(d provision.Declaration) error {
-	return provision.Apply(f.Context(), f.cl, auth.FixedKeys(account.Open), &d, slog.New(slog.DiscardHandler))
+func (f provisionRig) try(d Declaration) error {
+	return d.Apply(f.Context(), f.cl, auth.FixedKeys(account.Open), slog.New(slog.DiscardHandler))
 }
 
-func (f provisionRig) apply(d provision.Declaration) {
+func (f provisionRig) apply(d Declaration) {
 	f.Helper()
 	f.must(f.try(d))
 }
@@ -71,9 +71,9 @@ func (f provisionRig) wantRights(name, want string) {
 func TestDeclaredUsers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f, ctx := newProvisionRig(t, nodes(1)), t.Context()
-		declare := func(may, secret string) provision.Declaration {
-			return provision.Declaration{Users: []provision.User{{Name: "app", Rights: may, Secret: secret}}}
+		f, ctx := newProvisionRig(t, testcluster.Config{Tables: testcluster.Nodes(1)}), t.Context()
+		declare := func(may, secret string) Declaration {
+			return Declaration{Users: []User{{Name: "app", Rights: may, Secret: secret}}}
 		}
 		f.apply(declare("docs=r", "first-secret"))
 		f.wantRights("app", "docs=r")
@@ -95,7 +95,7 @@ func TestDeclaredUsers(t *testing.T) {
 		if may, renewed := f.user("app"); may != "*=rw" || renewed.Equal(own) {
 			t.Errorf("after a change of the declared secret, the user has %q and a secret of %v", may, renewed)
 		}
-		f.apply(provision.Declaration{})
+		f.apply(Declaration{})
 		f.wantRights("app", "*=rw")
 
 		f.must(f.users.Remove(ctx, "app"))
@@ -108,11 +108,11 @@ func TestDeclaredUsers(t *testing.T) {
 func TestOutdatedVariablesBringNoKeyBack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f := newProvisionRig(t, nodes(1))
+		f := newProvisionRig(t, testcluster.Config{Tables: testcluster.Nodes(1)})
 		apply := func(node, name, secret string) (isRenewed bool) {
 			_, before := f.user(name)
 			time.Sleep(time.Second) // Their times tell the secrets apart.
-			f.apply(provision.Declaration{Node: node, Root: &provision.User{Name: name, Rights: "docs=r", Secret: secret}})
+			f.apply(Declaration{Node: node, Root: &User{Name: name, Rights: "docs=r", Secret: secret}})
 			_, after := f.user(name)
 			return !after.Equal(before)
 		}
@@ -142,10 +142,10 @@ func TestOutdatedVariablesBringNoKeyBack(t *testing.T) {
 func TestUserKeepsPoliciesAndDisabledState(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f, ctx := newProvisionRig(t, nodes(1)), t.Context()
-		f.apply(provision.Declaration{Root: &provision.User{Name: "app", Rights: "docs=r", Secret: "first-secret"}})
+		f, ctx := newProvisionRig(t, testcluster.Config{Tables: testcluster.Nodes(1)}), t.Context()
+		f.apply(Declaration{Root: &User{Name: "app", Rights: "docs=r", Secret: "first-secret"}})
 		f.must(f.users.Change(ctx, "app", func(a *account.Access) { a.Policies, a.Disabled = []string{"backup"}, true }))
-		f.apply(provision.Declaration{Root: &provision.User{Name: "app", Rights: "docs=rw", Secret: "second-secret"}})
+		f.apply(Declaration{Root: &User{Name: "app", Rights: "docs=rw", Secret: "second-secret"}})
 		u, err := f.users.Find(ctx, "app")
 		if f.must(err); u.Rights != "docs=rw" || len(u.Policies) != 1 || !u.Disabled {
 			t.Errorf("the user has the rights %q and the policies %q, and disabled is %t", u.Rights, u.Policies, u.Disabled)
@@ -156,9 +156,9 @@ func TestUserKeepsPoliciesAndDisabledState(t *testing.T) {
 func TestDeclaredRoot(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f, ctx := newProvisionRig(t, nodes(1)), t.Context()
+		f, ctx := newProvisionRig(t, testcluster.Config{Tables: testcluster.Nodes(1)}), t.Context()
 		root := func(name string) {
-			f.apply(provision.Declaration{Root: &provision.User{Name: name, Rights: "docs=r", Secret: "root-secret"}})
+			f.apply(Declaration{Root: &User{Name: name, Rights: "docs=r", Secret: "root-secret"}})
 		}
 		root("first")
 		root("second")
@@ -187,17 +187,20 @@ func TestDeclaredRoot(t *testing.T) {
 func TestDeclaredBuckets(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f, ctx := newProvisionRig(t, nodes(1)), t.Context()
-		declare := func(b ...provision.Bucket) provision.Declaration { return provision.Declaration{Buckets: b} }
-		f.apply(declare(provision.Bucket{Name: "docs", Versioning: true, Quota: 1000}, provision.Bucket{Name: "scratch"}, provision.Bucket{Name: "vault", ObjectLock: true}))
+		f, ctx := newProvisionRig(t, testcluster.Config{Tables: testcluster.Nodes(1)}), t.Context()
+		declare := func(b ...Bucket) Declaration { return Declaration{Buckets: b} }
+		f.apply(declare(Bucket{Name: "docs", Versioning: true, Quota: 1000}, Bucket{Name: "scratch"}, Bucket{Name: "vault", ObjectLock: true}))
 		if docs, vault := f.cl.Bucket("docs"), f.cl.Bucket("vault"); docs.Versioning != client.VersioningEnabled || docs.Quota == nil || vault.ObjectLock == nil {
 			t.Fatalf("the buckets are %+v and %+v", docs, vault)
+		}
+		if who, err := catalog.New(f.users.Session, time.Now).Publishers(ctx, "docs"); who != "writers" {
+			t.Errorf("the publishers of a declared bucket are %q, %v", who, err)
 		}
 		f.must(f.cl.SetBucket(ctx, "docs", client.BucketSettings{Versioning: client.VersioningSuspended}))
 		f.must(bucketadmin.Remove(ctx, f.cl, "scratch", client.BucketOptions{}))
 
-		err := f.try(declare(provision.Bucket{Name: "vault"}, provision.Bucket{Name: "docs", Versioning: true, Quota: 2000}, provision.Bucket{Name: "scratch", Versioning: true}))
-		if !provision.IsRefusal(err) {
+		err := f.try(declare(Bucket{Name: "vault"}, Bucket{Name: "docs", Versioning: true, Quota: 2000}, Bucket{Name: "scratch", Versioning: true}))
+		if !IsRefusal(err) {
 			t.Errorf("turning off object lock returns %v", err)
 		}
 		if docs := f.cl.Bucket("docs"); docs.Versioning != client.VersioningSuspended || docs.Quota.Bytes != 2000 {
@@ -212,15 +215,15 @@ func TestDeclaredBuckets(t *testing.T) {
 func TestErasureMinSize(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f := newProvisionRig(t, nodes(3))
-		declare := func(b provision.Bucket) provision.Declaration {
-			return provision.Declaration{Buckets: []provision.Bucket{b}}
+		f := newProvisionRig(t, testcluster.Config{Tables: testcluster.Nodes(3)})
+		declare := func(b Bucket) Declaration {
+			return Declaration{Buckets: []Bucket{b}}
 		}
-		if err := f.try(declare(provision.Bucket{Name: "plain", ErasureMinSize: 16 << 10})); !provision.IsRefusal(err) {
+		if err := f.try(declare(Bucket{Name: "plain", ErasureMinSize: 16 << 10})); !IsRefusal(err) {
 			t.Errorf("a minimum size for a replicated bucket returns %v", err)
 		}
 		f.must(bucketlayout.SetDefaultErasure(t.Context(), f.cl, "2+1", nil, bucketlayout.GroupOptions{AcceptLowerRedundancy: true}))
-		for _, b := range []provision.Bucket{{Name: "photos", ErasureMinSize: 16 << 10}, {Name: "photos"}} {
+		for _, b := range []Bucket{{Name: "photos", ErasureMinSize: 16 << 10}, {Name: "photos"}} {
 			f.apply(declare(b))
 			if e := f.cl.Bucket("photos").Erasure; e == nil || e.MinSize != cmp.Or(int64(b.ErasureMinSize), 256<<10) {
 				t.Errorf("the declaration %+v gives the code %+v", b, e)
@@ -233,13 +236,13 @@ func TestDeclaredRedundancy(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		f := newProvisionRig(t, testcluster.Config{Disks: [][]int64{{0, 0, 0}}})
-		d := provision.Declaration{Buckets: []provision.Bucket{{Name: "few", Replicas: 2}, {Name: "coded", Erasure: "2+1"}}}
+		d := Declaration{Buckets: []Bucket{{Name: "few", Replicas: 2}, {Name: "coded", Erasure: "2+1"}}}
 		f.apply(d)
 		if few, coded := f.cl.Bucket("few"), f.cl.Bucket("coded"); len(few.Groups) != 2 || coded.Erasure == nil {
 			t.Errorf("the declaration creates %+v and %+v", few, coded)
 		}
 		d.Buckets[0].Replicas = 1
-		if err := f.try(d); !provision.IsRefusal(err) {
+		if err := f.try(d); !IsRefusal(err) {
 			t.Errorf("a declaration of fewer replicas returns %v", err)
 		}
 		d.Buckets[0].Replicas = 3
@@ -251,16 +254,16 @@ func TestDeclaredRedundancy(t *testing.T) {
 func TestDeclaredCompression(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f := newProvisionRig(t, nodes(1))
+		f := newProvisionRig(t, testcluster.Config{Tables: testcluster.Nodes(1)})
 		want := func(bucket string, want client.Compression) {
 			t.Helper()
 			if got := f.cl.Bucket(bucket).Compression; got != want {
 				t.Errorf("bucket %s has the compression %q, want %q", bucket, got, want)
 			}
 		}
-		d := provision.Declaration{
+		d := Declaration{
 			Compress: client.CompressionOn,
-			Buckets:  []provision.Bucket{{Name: "logs"}, {Name: "photos", Compress: client.CompressionOff}, {Name: "dumps", Compress: client.CompressionAll}},
+			Buckets:  []Bucket{{Name: "logs"}, {Name: "photos", Compress: client.CompressionOff}, {Name: "dumps", Compress: client.CompressionAll}},
 		}
 		f.apply(d)
 		want("logs", client.CompressionOn)
@@ -270,12 +273,12 @@ func TestDeclaredCompression(t *testing.T) {
 		// A default that an administrator sets stays until the declared default changes. Removing the declared default
 		// changes nothing.
 		f.must(bucketlayout.SetDefaultCompression(t.Context(), f.cl, client.CompressionOff, "a test"))
-		d.Buckets = []provision.Bucket{{Name: "later"}, {Name: "photos", Compress: client.CompressionOn}, {Name: "dumps"}}
+		d.Buckets = []Bucket{{Name: "later"}, {Name: "photos", Compress: client.CompressionOn}, {Name: "dumps"}}
 		f.apply(d)
 		want("later", "")
 		want("photos", client.CompressionOn)
 		want("dumps", client.CompressionAll)
-		f.apply(provision.Declaration{Compress: client.CompressionAll})
+		f.apply(Declaration{Compress: client.CompressionAll})
 		if got := f.cl.DefaultCompression(); got != client.CompressionAll {
 			t.Errorf("the default compression is %q, want all", got)
 		}
@@ -285,12 +288,12 @@ func TestDeclaredCompression(t *testing.T) {
 func TestNodesApplyAtOnce(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f := newProvisionRig(t, nodes(1))
-		d := provision.Declaration{Root: &provision.User{Name: "root", Rights: "*=r", Secret: "root-secret"}, Buckets: []provision.Bucket{{Name: "docs", Versioning: true}}}
+		f := newProvisionRig(t, testcluster.Config{Tables: testcluster.Nodes(1)})
+		d := Declaration{Root: &User{Name: "root", Rights: "*=r", Secret: "root-secret"}, Buckets: []Bucket{{Name: "docs", Versioning: true}}}
 		var nodes sync.WaitGroup
 		for range 3 {
 			nodes.Go(func() {
-				if err := f.try(d); provision.IsRefusal(err) {
+				if err := f.try(d); IsRefusal(err) {
 					t.Errorf("a lost race counts as a refusal: %v", err)
 				}
 			})
@@ -298,7 +301,7 @@ func TestNodesApplyAtOnce(t *testing.T) {
 		nodes.Wait()
 		f.apply(d)
 		f.wantRights("root", "*=r")
-		d.Root = &provision.User{Name: "next", Rights: "*=r", Secret: "root-secret"}
+		d.Root = &User{Name: "next", Rights: "*=r", Secret: "root-secret"}
 		f.apply(d)
 		f.wantRights("root", "missing") // No node has concluded that an administrator created the user.
 		if got := f.cl.Bucket("docs").Versioning; got != client.VersioningEnabled {
@@ -309,16 +312,16 @@ func TestNodesApplyAtOnce(t *testing.T) {
 
 func TestInvalidDeclarations(t *testing.T) {
 	t.Parallel()
-	valid := provision.User{Name: "a", Secret: "long-enough"}
-	for name, d := range map[string]provision.Declaration{
-		"short secret":    {Users: []provision.User{{Name: "a", Secret: "short"}}},
-		"bad rights":      {Users: []provision.User{{Name: "a", Rights: "all", Secret: "long-enough"}}},
-		"user twice":      {Root: &valid, Users: []provision.User{valid}},
-		"reserved bucket": {Buckets: []provision.Bucket{{Name: "foci.s3"}}},
-		"bucket twice":    {Buckets: []provision.Bucket{{Name: "docs"}, {Name: "docs"}}},
+	valid := User{Name: "a", Secret: "long-enough"}
+	for name, d := range map[string]Declaration{
+		"short secret":    {Users: []User{{Name: "a", Secret: "short"}}},
+		"bad rights":      {Users: []User{{Name: "a", Rights: "all", Secret: "long-enough"}}},
+		"user twice":      {Root: &valid, Users: []User{valid}},
+		"reserved bucket": {Buckets: []Bucket{{Name: "foci.s3"}}},
+		"bucket twice":    {Buckets: []Bucket{{Name: "docs"}, {Name: "docs"}}},
 		"bad default":     {Compress: "zstd"},
-		"bad compression": {Buckets: []provision.Bucket{{Name: "docs", Compress: "zstd"}}},
-		"too many":        {Buckets: make([]provision.Bucket, provision.MaxItems+1)},
+		"bad compression": {Buckets: []Bucket{{Name: "docs", Compress: "zstd"}}},
+		"too many":        {Buckets: make([]Bucket, MaxItems+1)},
 	} {
 		if err := d.Check(); foci.KindOf(err) != foci.Invalid {
 			t.Errorf("%s: %v", name, err)

@@ -1,4 +1,4 @@
-package provision
+package container
 
 import (
 	"cmp"
@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/sealing"
@@ -75,11 +75,6 @@ func (a applier) users() table.Table[userRecord] {
 	return declared[userRecord](a.session, reserved.Users)
 }
 
-// UserNames returns the names of the users that a container or a pod has ever declared.
-func UserNames(ctx context.Context, s *client.Session) ([]string, error) {
-	return table.Collect(ctx, applier{session: s}.users(), func(_ context.Context, name string) (string, error) { return name, nil })
-}
-
 func secretPurpose(name string) string { return "foci provisioned secret " + name }
 
 // user creates a declared user, or applies the changes to its declaration. The record is written before the
@@ -120,12 +115,20 @@ func (a applier) user(ctx context.Context, u User, isRoot bool) error {
 	if sameSecret && sameRights && last.hasFlags(next) {
 		return nil
 	}
-	if err := a.changeUser(ctx, u, !sameSecret, !sameRights); err != nil {
+	changes := declare.Settings{}
+	if !sameRights {
+		changes["rights"] = u.Rights
+	}
+	if !sameSecret {
+		changes["secret"] = u.Secret
+	}
+	if a.readmits(user, &last, sameSecret) {
+		changes["disabled"] = false
+	}
+	if err := a.request(ctx, declare.Users, declare.Change, u.Name, changes, nil); err != nil {
 		return err
 	}
-	if err := a.readmit(ctx, user, &last, sameSecret); err != nil {
-		return err
-	}
+	a.log.Info("applied a changed declaration", "user", u.Name, "new_secret", !sameSecret, "new_rights", !sameRights)
 	return a.saveUser(ctx, u, next, version)
 }
 
@@ -137,8 +140,7 @@ func (r *userRecord) hasFlags(next userRecord) bool {
 // addUser creates a declared user that does not exist, unless its name was removed. The arguments named last and next
 // are the user's record before and after the change.
 func (a applier) addUser(ctx context.Context, u User, last *userRecord, next userRecord, version foci.Version, sameSecret bool) error {
-	users := account.Users{Session: a.session}
-	removed, err := users.WasRemoved(ctx, u.Name)
+	removed, err := account.Users{Session: a.session}.WasRemoved(ctx, u.Name)
 	if err != nil {
 		return err
 	}
@@ -154,20 +156,16 @@ func (a applier) addUser(ctx context.Context, u User, last *userRecord, next use
 		next.Adopted = true // The record is needed to detect a changed declaration after a takeover.
 		return a.saveUser(ctx, u, next, version)
 	}
-	may, err := rights.Parse(u.Rights)
-	if err != nil {
-		return err
-	}
-	create := users.Create
+	var takeover error = foci.Errorf(foci.PreconditionFailed, "the name has just been removed")
 	if revives {
-		create, next.Retired, next.Revived = users.TakeOver, true, true
+		takeover, next.Retired, next.Revived = nil, true, true
 	}
 	if !sameSecret || last.Rights != u.Rights || !last.hasFlags(next) {
 		if err := a.saveUser(ctx, u, next, version); err != nil {
 			return err
 		}
 	}
-	if err := create(ctx, u.Name, account.Access{Rights: may}, u.Secret); err != nil {
+	if err := a.request(ctx, declare.Users, declare.Create, u.Name, declare.Settings{"rights": u.Rights, "secret": u.Secret}, takeover); err != nil {
 		return err
 	}
 	a.log.Info("created a declared user", "user", u.Name, "rights", u.Rights)
@@ -175,21 +173,6 @@ func (a applier) addUser(ctx context.Context, u User, last *userRecord, next use
 		return a.user(ctx, u, true) // This call clears the flag Retired.
 	}
 	return nil
-}
-
-func (a applier) changeUser(ctx context.Context, u User, newSecret, newRights bool) error {
-	users := account.Users{Session: a.session}
-	may, err := rights.Parse(u.Rights)
-	if err == nil && newRights {
-		err = users.SetRights(ctx, u.Name, may)
-	}
-	if err == nil && newSecret {
-		err = users.Renew(ctx, u.Name, u.Secret, account.Rotation{})
-	}
-	if err == nil && (newRights || newSecret) {
-		a.log.Info("applied a changed declaration", "user", u.Name, "new_secret", newSecret, "new_rights", newRights)
-	}
-	return err
 }
 
 // findUser returns a user, or nil if the user does not exist.
@@ -263,7 +246,8 @@ func (a applier) root(ctx context.Context, d *Declaration) error {
 	return err
 }
 
-// retire removes a former root user.
+// retire removes a former root user. It sends no request, because a request is refused while a role or a log needs the
+// user, and a replaced key must stop working.
 func (a applier) retire(ctx context.Context, name string) error {
 	r, version, err := a.users().Get(ctx, name)
 	if err != nil || r.Adopted {

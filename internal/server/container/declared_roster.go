@@ -1,4 +1,4 @@
-package provision
+package container
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/operate/declare"
 )
 
 // Roster names all users in the values of a Helm release. Unlike [Declaration.Users], it includes the users whose secret
@@ -31,14 +32,14 @@ const (
 	wasDisabled departure = "was-disabled"
 )
 
-// DisableUnlisted disables each user that the roster's release has created but that is missing from the roster. It
+// disableUnlisted disables each user that the roster's release has created but that is missing from the roster. It
 // disables a user once for each departure, so an administrator can enable the user again.
 //
-// DisableUnlisted continues past a damaged record, which it logs. It is safe to repeat, and fails with PreconditionFailed
+// disableUnlisted continues past a damaged record, which it logs. It is safe to repeat, and fails with PreconditionFailed
 // if another node has changed a record first.
-func DisableUnlisted(ctx context.Context, cl *client.Client, r *Roster, log *slog.Logger) error {
+func (r *Roster) disableUnlisted(ctx context.Context, cl *client.Client, log *slog.Logger) error {
 	a := applier{session: cl.Session(client.SessionOptions{}), log: log}
-	names, err := UserNames(ctx, a.session)
+	names, err := declare.DeployedUsers(ctx, a.session)
 	if err != nil {
 		return err
 	}
@@ -91,17 +92,17 @@ func (a applier) disable(ctx context.Context, name, release string) error {
 	return err
 }
 
-// readmit handles a user that is declared again after its departure. The same secret proves the same identity, as after
+// readmits reports whether to enable a user that is declared again after its departure. The same secret proves the same identity, as after
 // helm rollback. Another secret may belong to somebody else, who must not get the former user's grants. Enabling the user
 // would also revive the former user's named keys.
-func (a applier) readmit(ctx context.Context, user *account.User, last *userRecord, sameSecret bool) error {
+func (a applier) readmits(user *account.User, last *userRecord, sameSecret bool) bool {
 	switch {
 	case last.Departure == "" || !user.Disabled:
-		return nil
+		return false
 	case !sameSecret || last.Departure == wasDisabled || !last.hasCreated(user):
 		a.log.Warn("a declared user stays disabled; foci user enable takes over the name with its grants and named keys", "user", user.Name)
-		return nil
+		return false
 	}
 	a.log.Info("enabling a user that is declared again with the same secret", "user", user.Name)
-	return account.Users{Session: a.session}.Change(ctx, user.Name, func(access *account.Access) { access.Disabled = false })
+	return true
 }
