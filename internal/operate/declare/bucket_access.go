@@ -102,6 +102,9 @@ func (b *bucketChange) planPolicy(ctx context.Context) error {
 	if old != meet && !b.old.degradedPolicy {
 		meet = meetOfDocuments(old, next, "", meet, iam.MaxPolicy)
 	}
+	if meet != "" {
+		b.records = append(b.records, catalog.Policy.NewRecord(b.name, iam.TrimPolicy([]byte(meet))))
+	}
 	changeAccess(b.p, b.entry, "bucket policy", old, meet, next, func(ctx context.Context, s *client.Session, _, to document) error {
 		if to == "" {
 			return catalog.New(s, time.Now).Remove(ctx, b.name, catalog.Policy)
@@ -139,6 +142,13 @@ func (b *bucketChange) planACL(context.Context) error {
 	}
 	if block != y {
 		b.risk("a flag of the public access block is removed")
+	}
+	if y != (publicBlock{}) {
+		text, err := b.marshal(catalog.PublicAccessBlock, &s3xml.PublicAccessBlock{PublicAccessBlock: iam.PublicAccessBlock(y)})
+		if err != nil {
+			return err
+		}
+		b.records = append(b.records, catalog.PublicAccessBlock.NewRecord(b.name, text))
 	}
 	changeAccess(b.p, b.entry, "public access block", x, block, y, func(ctx context.Context, s *client.Session, _, to publicBlock) error {
 		return catalog.New(s, time.Now).StoreXML(ctx, b.name, catalog.PublicAccessBlock, &s3xml.PublicAccessBlock{PublicAccessBlock: iam.PublicAccessBlock(to)})

@@ -126,6 +126,9 @@ func (b *bucketChange) planDocument(when phase, setting string, d *catalog.Docum
 		return nil
 	}
 	text, err := b.marshal(d, v)
+	if d != catalog.Lifecycle { // Nothing may expire before the mirrors are in place.
+		b.records = append(b.records, d.NewRecord(b.name, text))
+	}
 	b.add(when, func(ctx context.Context) error { return b.p.catalog().Store(ctx, b.name, d, text) })
 	return b.fail(setting, err)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net/url"
 	"slices"
 	"time"
 
@@ -138,12 +137,8 @@ func (b *bucketChange) addSettings(spec *client.BucketSpec) (err error) {
 	if n.Quota != (quota{}) {
 		spec.Quota = &client.Quota{Bytes: int64(n.Quota.Bytes), Objects: n.Quota.Objects}
 	}
-	tags := url.Values{}
-	for key, value := range n.Tags {
-		tags.Set(key, value)
-	}
-	spec.Records, err = catalog.NewRecords(tags, "", nil)
-	return err
+	spec.Records = b.records
+	return nil
 }
 
 // warnAboutGrants warns if any grants refer to the name of a new or removed bucket.

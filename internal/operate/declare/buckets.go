@@ -270,6 +270,9 @@ type bucketChange struct {
 	*entry
 	p         *Plan
 	old, next bucket
+	// records holds the settings that a new bucket has from its first moment. They grant nothing, because the creation
+	// precedes the phase that takes access away.
+	records []client.BucketRecord
 }
 
 func (b *bucketChange) add(when phase, run action) { b.p.add(when, b.entry, run) }
@@ -292,7 +295,7 @@ func (buckets) plan(ctx context.Context, p *Plan, e *entry, old, next bucket) er
 			return e.fail("", err)
 		}
 	}
-	b := &bucketChange{e, p, old, next}
+	b := &bucketChange{entry: e, p: p, old: old, next: next}
 	if b.isNew() && e.has("encryption") && next.Export == nil { // An empty name exempts the bucket from the cluster's default.
 		b.old.Encryption = peer.Of(p.cl).Layout().DefaultEncryption
 	}
