@@ -14,6 +14,7 @@
 //
 //   - history, content, listing, files, versioning, lock: a client has seen something that the model forbids.
 //   - access, quota, refusal: a request was accepted although it had to be refused, or the reverse.
+//   - creation: a bucket has settings or a redundancy that no single request has asked for, or a name is unusable.
 //   - availability, backup: a request or a backup has failed although the cluster had its quorums.
 //   - restore, mirror: a copy has a state that the original never had.
 //   - verdict, words: the console is green during a lasting failure, or an ordinary text uses an internal word.
@@ -30,7 +31,9 @@
 //   - faults, copies, operator, churn, access, jobs, backups: the actions.
 //   - traffic, s3, files: the clients.
 //   - locks: the requests and the action that concern object lock.
-//   - model, status, presentation: what the clients and the operator may see, and when requests must succeed.
+//   - spec, creators, browser: the specification of a bucket, and the front ends that create buckets.
+//   - creation: a table of scripted lives, which kill every kind of creation at every step.
+//   - model, defaults, status, presentation: what the clients and the operator may see, and when requests must succeed.
 //   - site, machine, mounts, disk: the simulated hardware.
 //
 // To add a feature, write an action and list it in plan_test.go. Record each request in the model, and put a check that

@@ -12,13 +12,14 @@ import (
 	"time"
 )
 
-// life is one run of a plan. Its clients use only the plan, the buckets, the model and the atomic fields. All other
+// life is one run of a plan. Its clients use only the plan, the buckets, the token, the model and the atomic fields. All other
 // fields belong to the goroutine that runs the steps.
 type life struct {
 	plan    plan
 	dir     string
 	model   model
 	buckets []*bucket
+	token   string // token is the secret for the HTTP API.
 
 	site    *site // site is the cluster under test.
 	offsite *site // offsite is nil until [life.secondSite] starts it.
@@ -41,6 +42,7 @@ type life struct {
 	backups         []backup
 	snapshots       []snapshot
 	revokedUsers    []string
+	churned         []*churned
 	otherBuckets    []string // otherBuckets names the buckets that restores and churning clients may have created.
 	// finalChecks run once the cluster has recovered. Each gets a gateway, and returns the error of a failed request.
 	finalChecks []func(*machine) error
@@ -64,6 +66,10 @@ func live(p plan, dir string) {
 	l := &life{plan: p, dir: dir, model: model{sizes: map[int]bool{}}}
 	r := rand.New(rand.NewPCG(p.Seed, 1))
 	l.setUp(r)
+	if p.Creation != nil {
+		l.sweepCreation(*p.Creation)
+		l.finish("", "")
+	}
 	actions := slices.Concat(basics, operations, faults)
 	for i, s := range p.Steps {
 		l.logf("step %d: %s", i+1, s.Action)
@@ -92,6 +98,10 @@ func (l *life) setUp(r *rand.Rand) {
 	l.require("setup", l.site.run("recovery-key", "confirm", "--recovery-key", l.site.recoveryKey()))
 	l.require("setup", l.site.addUser(clientUser))
 	l.require("setup", l.site.run("user", "add", adminUser, "--rights", "admin,*=rw", "--secret", "-"))
+	token, err := l.site.prepare("token", "add", "explorer")()
+	l.require("setup", err)
+	l.token = token
+	l.require("setup", l.noteDefault())
 	for _, b := range l.plan.Buckets {
 		l.createBucket(b)
 	}

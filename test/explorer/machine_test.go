@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci/internal/node"
@@ -39,9 +41,11 @@ type machine struct {
 	bays     int // bays counts the disks that the machine has ever had.
 	installs int // installs counts the system disks that the machine has ever had.
 	// flags are the options of the first start. The operator repeats them until a start has succeeded.
-	flags   container.Flags
-	key     string   // key is the file of --key, which the operator repeats in the same way.
-	process *process // process is nil while the machine is down.
+	flags container.Flags
+	key   string // key is the file of --key, which the operator repeats in the same way.
+	// declaredBuckets, unless it is empty, makes the next start that of foci container with this value of FOCI_BUCKETS.
+	declaredBuckets string
+	process         *process // process is nil while the machine is down.
 
 	isOff      bool // isOff reports that the machine has no power, so that its peers get no reset.
 	isIsolated bool // isIsolated reports that only the S3 clients reach the machine.
@@ -110,10 +114,20 @@ func (m *machine) start() {
 	ctx, interrupt := context.WithCancel(context.Background())
 	p := &process{mounts: newMounts(m.system, m.disks), interrupt: interrupt, served: make(chan struct{}), exited: make(chan struct{})}
 	m.process = p
-	cfg := m.config(p)
+	cfg, start := m.config(p), server.Start
+	if m.declaredBuckets != "" {
+		dir := m.system.dir
+		maps.Copy(cfg.Host.Env, map[string]string{
+			"FOCI_BUCKETS": m.declaredBuckets, "FOCI_DISKS": strings.Join(cfg.Disks.Disks, ","), "FOCI_ADDRESS": m.ip, "FOCI_PLAIN_HTTP": "true",
+		})
+		cfg.Disks, cfg.Override = container.Flags{}, nil
+		start = func(ctx context.Context, cfg server.Config) (*server.Server, error) {
+			return server.StartContainer(ctx, cfg, dir)
+		}
+	}
 	go func() {
 		defer close(p.exited)
-		s, err := server.Start(ctx, cfg)
+		s, err := start(ctx, cfg)
 		if err == nil {
 			close(p.served)
 			<-s.Done()
@@ -167,12 +181,14 @@ func (l serverLog) Write(line []byte) (int, error) {
 }
 
 // await waits until the server serves or has exited, and returns an error unless it serves.
-func (m *machine) await(limit time.Duration) error {
+func (m *machine) await(limit time.Duration) error { return m.process.await(m, limit) }
+
+func (p *process) await(m *machine, limit time.Duration) error {
 	select {
-	case <-m.process.served:
+	case <-p.served:
 		return nil
-	case <-m.process.exited:
-		return fmt.Errorf("%s has not started: %w", m, m.process.err)
+	case <-p.exited:
+		return fmt.Errorf("%s has not started: %w", m, p.err)
 	case <-time.After(limit):
 		return fmt.Errorf("%s does not serve %v after its start", m, limit)
 	}
@@ -223,9 +239,9 @@ func (m *machine) end(how vfs.Crash) {
 // atChange calls crash just before one of the machine's next changes to a disk, or after a second without that change. With
 // isKeeperOnly, only the changes of the keeper count, which mark the steps of a move.
 func (m *machine) atChange(r *rand.Rand, isKeeperOnly bool, crash func()) {
-	t := &trap{isKeeperOnly: isKeeperOnly, sprung: make(chan struct{}), release: make(chan struct{})}
+	system := m.system
+	t := newTrap(1+r.Int64N(1<<r.IntN(7)), func(d *disk, _ vfs.Op) bool { return d == system || !isKeeperOnly })
 	defer close(t.release)
-	t.left.Store(1 + r.Int64N(1<<r.IntN(7)))
 	if isKeeperOnly { // A move has about ten steps, and each step is a write and an fsync.
 		t.left.Store(1 + r.Int64N(24))
 	}

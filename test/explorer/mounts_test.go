@@ -35,9 +35,17 @@ type mounts struct {
 
 // trap interrupts a process before one of its changes to a disk.
 type trap struct {
-	left            atomic.Int64 // left counts the changes until the interruption.
-	isKeeperOnly    bool
+	left            atomic.Int64             // left counts the changes until the interruption.
+	counts          func(*disk, vfs.Op) bool // counts selects the changes.
+	disk            *disk                    // disk is the disk of the interrupted change. It is set before sprung is closed.
 	sprung, release chan struct{}
+}
+
+// newTrap returns a trap for the nth change that counts. The trap never springs if n is 0.
+func newTrap(n int64, counts func(*disk, vfs.Op) bool) *trap {
+	t := &trap{counts: counts, sprung: make(chan struct{}), release: make(chan struct{})}
+	t.left.Store(n)
+	return t
 }
 
 func newMounts(system *disk, disks []*disk) *mounts {
@@ -56,7 +64,8 @@ func (m *mounts) mount(d *disk) {
 	defer m.mu.Unlock()
 	m.media[d] = vfs.WithErrors(files, func(op vfs.Op) error {
 		isChange := op.Kind.ReadOrWrite() == errorfs.OpIsWrite && !isProbe(op.Path)
-		if t := m.trap.Load(); t != nil && isChange && (d == m.system || !t.isKeeperOnly) && t.left.Add(-1) == 0 {
+		if t := m.trap.Load(); t != nil && isChange && t.counts(d, op) && t.left.Add(-1) == 0 {
+			t.disk = d
 			close(t.sprung)
 			<-t.release
 		}

@@ -25,8 +25,10 @@ func redundancies(disks int) (all []string) {
 	return all
 }
 
+func isCode(redundancy string) bool { return strings.Contains(redundancy, "+") }
+
 func redundancyFlag(redundancy string) string {
-	if strings.Contains(redundancy, "+") {
+	if isCode(redundancy) {
 		return "--erasure=" + redundancy
 	}
 	return "--replicas=" + redundancy

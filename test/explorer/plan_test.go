@@ -87,6 +87,8 @@ type plan struct {
 	// LargePercent is the share of the writes that a code stores as shards by default.
 	LargePercent int
 	Steps        []step
+	// Creation, unless it is nil, replaces the steps with a cell of [TestCreationIsAtomic].
+	Creation *cell
 }
 
 type bucketPlan struct {
@@ -133,6 +135,9 @@ func drawPlan(seed uint64) plan {
 		case b.IsVersioned:
 			p.insertStep(r, "versioning")
 		}
+	}
+	for range r.IntN(3) { // Later steps reuse the names of earlier steps.
+		p.insertStep(r, "churn-buckets")
 	}
 	return p
 }

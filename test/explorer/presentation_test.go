@@ -1,12 +1,8 @@
 package explorer
 
 import (
-	"cmp"
-	"crypto/tls"
-	"io"
+	"context"
 	"net/http"
-	"net/http/cookiejar"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,43 +18,23 @@ const pageTime = 4 * time.Second
 
 var (
 	internalWords = regexp.MustCompile(`(?i).{0,80}\b(backend|group|keeper|epoch)s?\b.{0,80}`)
-	markup        = regexp.MustCompile(`<[^>]*>`)
 	// quotedErrors matches the console's findings that quote the stored error of a job, which was made for a diagnosis.
 	quotedErrors = regexp.MustCompile(`(?s)<li data-code="(backup|job|snapshots)-.*?</li>`)
 )
 
 // pages logs in to a machine's console, and returns the complete pages at the given paths. It returns nil if the login fails.
 func (m *machine) pages(paths ...string) (bodies []string) {
-	// The console has signed its own certificate.
-	transport := &http.Transport{DialContext: m.site.clients.Dial, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
-	defer transport.CloseIdleConnections()
-	jar, _ := cookiejar.New(nil)
-	browser, origin := http.Client{Transport: transport, Jar: jar, Timeout: commandLimit}, "https://"+m.ip+":9001"
-	var prefix string
-	load := func(method, path string, form url.Values) (string, bool) {
-		request, err := http.NewRequest(method, origin+prefix+path, strings.NewReader(form.Encode()))
-		must(err)
-		request.Header = http.Header{"Origin": {origin}, "Content-Type": {"application/x-www-form-urlencoded"}}
-		response, err := browser.Do(request)
-		if err != nil {
-			m.site.life.logf("console of %s: %v", m, err)
-			return "", false
-		}
-		defer response.Body.Close()
-		body, err := io.ReadAll(response.Body)
-		if response.StatusCode != http.StatusOK {
-			m.site.life.logf("console of %s: %s %s: %s", m, method, path, response.Status)
-		}
-		prefix = cmp.Or(prefix, strings.TrimSuffix(response.Request.URL.Path, "/"))
-		return string(body), err == nil && response.StatusCode == http.StatusOK
-	}
-	if _, ok := load(http.MethodPost, "/login", url.Values{"access_key": {adminUser}, "secret_key": {secretKey}}); !ok {
+	b, err := m.logIn(context.Background())
+	if err != nil {
+		m.site.life.logf("console of %s: %v", m, err)
 		return nil
 	}
+	defer b.CloseIdleConnections()
 	time.Sleep(pageTime)
 	for _, path := range paths {
-		body, ok := load(http.MethodGet, path, nil)
-		if !ok {
+		body, err := b.load(context.Background(), http.MethodGet, path, nil)
+		if err != nil {
+			m.site.life.logf("console of %s: %v", m, err)
 			return nil
 		}
 		bodies = append(bodies, body)

@@ -54,7 +54,8 @@ type site struct {
 	// lacksMasterKeys reports that the machines start without the master keys that all other sites share.
 	lacksMasterKeys bool
 	brokenLinks     map[[2]string]int // brokenLinks counts the faults that separate a pair of addresses.
-	isNetworkDown   bool              // isNetworkDown reports that only the S3 clients reach the machines.
+	defaults        defaults
+	isNetworkDown   bool // isNetworkDown reports that only the S3 clients reach the machines.
 }
 
 func (l *life) newSite(name string, n network) *site {
@@ -182,18 +183,20 @@ func (o *output) String() string {
 	return strings.TrimSpace(o.text.String())
 }
 
-// prepare returns a function that runs a foci command on the operator's host. Any goroutine may call that function.
-func (s *site) prepare(args ...string) func() (stdout string, err error) {
+// commander runs a foci command on the operator's host. Any goroutine may call a commander.
+type commander func(ctx context.Context, stdin string, args ...string) (stdout string, err error)
+
+func (s *site) commander() commander {
 	env := map[string]string{"HOME": s.dir, "FOCI_REMOTE": strings.Join(s.remotes(), ","), "FOCI_CREDENTIAL": s.credential()}
-	limit := commandLimit
-	if args[0] == "backups" {
-		limit = backupLimit
-	}
-	return func() (string, error) {
+	return func(ctx context.Context, stdin string, args ...string) (string, error) {
+		limit := commandLimit
+		if args[0] == "backups" {
+			limit = backupLimit
+		}
 		var stdout, stderr output
-		ctx, cancel := context.WithTimeout(context.Background(), limit)
+		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		a := &command.App{Stdin: strings.NewReader(secretKey), Stdout: &stdout, Stderr: &stderr, Network: s.operator, Env: env}
+		a := &command.App{Stdin: strings.NewReader(stdin), Stdout: &stdout, Stderr: &stderr, Network: s.operator, Env: env}
 		if status := cli.Run(ctx, a, args); status != command.StatusDone {
 			return stdout.String(), fmt.Errorf("foci %s: status %d: %s %s", strings.Join(args, " "), status, &stderr, &stdout)
 		}
@@ -201,11 +204,19 @@ func (s *site) prepare(args ...string) func() (stdout string, err error) {
 	}
 }
 
+// prepare returns a function that runs a command. Any goroutine may call that function.
+func (s *site) prepare(args ...string) func() (stdout string, err error) {
+	run := s.commander()
+	return func() (string, error) { return run(context.Background(), secretKey, args...) }
+}
+
 // run runs a command, and logs it with its result.
 func (s *site) run(args ...string) error { return s.logged(args, s.prepare(args...)) }
 
 func (s *site) logged(args []string, run func() (string, error)) error {
+	end := s.defaults.begin(args)
 	_, err := run()
+	end(err)
 	if err != nil {
 		s.life.logf("%s: %.400s", s.name, strings.Join(strings.Fields(err.Error()), " "))
 	} else {
