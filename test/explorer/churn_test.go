@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+
 	"github.com/foci-store/foci/client"
 )
 
@@ -29,6 +31,7 @@ type churned struct {
 	// values holds the value of each key whose write was acknowledged, or "" if its bucket was removed since.
 	values      map[string]string
 	written     int  // written counts the keys.
+	isImplicit  bool // isImplicit reports that a write has created the bucket, which then ends with its last object.
 	isAbandoned bool // isAbandoned reports that a removal has an unknown outcome, so the bucket may vanish at any time.
 }
 
@@ -136,6 +139,10 @@ func (b *churned) remove(v visitor, r *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
 	defer cancel()
 	err := v.remove(ctx, b.name, b.current.spec, r.IntN(2) == 0)
+	isGone := codeOf(err) == minio.NoSuchBucket || err != nil && strings.Contains(err.Error(), "there is no such bucket")
+	if isGone && b.isImplicit {
+		err = nil
+	}
 	v.logf("remove %s: %.400v", b.name, err)
 	b.current, b.isAbandoned = nil, err != nil
 	for key := range b.values {
@@ -151,6 +158,7 @@ func (b *churned) create(v visitor, c creator, s spec) error {
 	createErr := c.create(v, ctx, b.name, s)
 	v.logf("%s creates %s with %v: %.400v", c.name, b.name, s, createErr)
 	own := request{spec: s}
+	b.isImplicit = c.name == byFirstWrite.name
 	candidates := append(slices.Clone(b.unanswered), own)
 	if createErr == nil && c.isStrict {
 		candidates = []request{own}
