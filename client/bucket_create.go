@@ -129,6 +129,8 @@ type creation struct {
 	// isShared reports that the call has taken over a claim. The earlier creator may still be running, so the call must not
 	// discard the claim.
 	isShared bool
+	// mayBeCommitted reports that the call has sent its request to the keepers.
+	mayBeCommitted bool
 	// isTied reports that tombstones are known to remain under the name.
 	isTied      bool
 	conversions int // conversions counts the conversions that the call has started.
@@ -364,11 +366,11 @@ func (k *creation) claim(ctx context.Context, replaced foci.Version) error {
 // commit performs step 4.
 func (k *creation) commit(ctx context.Context, q *status.BucketRequest) error {
 	c, epoch := k.s.client, k.layout().Epoch
+	k.mayBeCommitted = true
 	err := c.changeBucket(ctx, q, &k.spec.BucketOptions)
 	if foci.KindOf(err) == foci.Invalid && k.isMarked && !k.spec.DryRun && !k.marker.IsZero() {
-		if k.isShared {
-			_ = c.peer.AwaitLayout(ctx, epoch+1, c.peer.Now()+time.Second) // The earlier creator may just have committed.
-		}
+		// An earlier creator may just have committed, or an earlier attempt of this request whose response was lost.
+		_ = c.peer.AwaitLayout(ctx, epoch+1, c.peer.Now()+time.Second)
 		if c.HasBucket(k.name) {
 			return errAgain
 		}
@@ -419,6 +421,9 @@ func (k *creation) awaitEntry(ctx context.Context) error {
 // keepers may still commit the request, the claim expires.
 func (k *creation) abandon(ctx context.Context, cause error) {
 	if k.marker.IsZero() || k.isShared || foci.KindOf(cause) == foci.OutcomeUnknown || k.s.client.HasBucket(k.name) {
+		return
+	}
+	if k.mayBeCommitted && len(k.spec.Records) > 0 { // The client's layout may be outdated, and a bucket must not lose its policy.
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), claimWork)
