@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
-	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // Observation holds the facts about a cluster at one time.
@@ -140,16 +139,4 @@ func NetworkOf(cl *client.Client, l *topology.LayoutStatus, reports []Report) *N
 // AllUp reports whether every node has responded.
 func (o *Observation) AllUp() bool {
 	return !slices.ContainsFunc(o.Nodes, func(n peer.NodeStatus) bool { return n.Node == nil })
-}
-
-// backends returns the reports of all backends on the nodes that have responded.
-func backends(nodes []peer.NodeStatus) (all []*report.BackendReport) {
-	for i := range nodes {
-		if n := nodes[i].Node; n != nil {
-			for j := range n.Backends {
-				all = append(all, &n.Backends[j])
-			}
-		}
-	}
-	return all
 }

@@ -105,12 +105,10 @@ func sample(ctx context.Context, cl *client.Client, nodes []peer.NodeStatus) (al
 // stageOf returns the progress of the slowest backend in a change of groups, and reports whether a backend has such work.
 func stageOf(nodes []peer.NodeStatus) (fraction float64, changing bool) {
 	fraction = 1
-	for i := range nodes {
-		if n := nodes[i].Node; n != nil {
-			for _, w := range n.GroupWork {
-				if !w.Done {
-					fraction, changing = min(fraction, w.Fraction), true
-				}
+	for n := range responding(nodes) {
+		for _, w := range n.Node.GroupWork {
+			if !w.Done {
+				fraction, changing = min(fraction, w.Fraction), true
 			}
 		}
 	}

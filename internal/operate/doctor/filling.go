@@ -87,17 +87,13 @@ func (f *Forecast) When() string {
 func Forecasts(nodes []peer.NodeStatus) (all []Forecast) {
 	var reports []*report.BackendReport
 	perDay, reclaimable := map[topology.Volume]int64{}, map[topology.Volume]uint64{}
-	for i := range nodes {
-		n := nodes[i].Node
-		if n == nil {
-			continue
-		}
-		for j := range n.Backends {
-			b := &n.Backends[j]
+	for n := range responding(nodes) {
+		for j := range n.Node.Backends {
+			b := &n.Node.Backends[j]
 			perDay[topology.VolumeOf(b)] += b.Growth.PerDay
 			reclaimable[topology.VolumeOf(b)] += b.Growth.Reclaimable
 			if b.Growth.Known {
-				all, reports = append(all, Forecast{Node: nodes[i].Name, Dir: b.Dir, Group: b.Group, FullIn: maxForecast}), append(reports, b)
+				all, reports = append(all, Forecast{Node: n.Name, Dir: b.Dir, Group: b.Group, FullIn: maxForecast}), append(reports, b)
 			}
 		}
 	}
@@ -134,11 +130,7 @@ func (e *examination) growth(nodes []peer.NodeStatus) {
 // growthRemedy returns the step that gives a growing disk's data more room. The nodes report one backend for each disk.
 func growthRemedy(nodes []peer.NodeStatus, f *Forecast, owner string) remedy.Step {
 	disks, replace := 0, remedy.Step{}
-	for i := range nodes {
-		n := &nodes[i]
-		if n.Node == nil {
-			continue
-		}
+	for n := range responding(nodes) {
 		disks += len(n.Node.Backends)
 		for j := range n.Node.Backends {
 			if b := &n.Node.Backends[j]; n.Name == f.Node && b.Dir == f.Dir {

@@ -89,9 +89,8 @@ func diskOf(n *peer.NodeStatus, b *report.BackendReport) Subject {
 
 // diskWithID returns the subject for a disk. The subject has no path unless the disk's node has reported the disk.
 func diskWithID(nodes []peer.NodeStatus, node string, id foci.BackendID) Subject {
-	for i := range nodes {
-		n := &nodes[i]
-		if n.Name != node || n.Node == nil {
+	for n := range responding(nodes) {
+		if n.Name != node {
 			continue
 		}
 		for _, all := range [][]report.BackendReport{n.Node.Backends, n.Vacant} {

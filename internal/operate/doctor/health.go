@@ -30,11 +30,7 @@ func Reported(nodes []peer.NodeStatus, l *topology.LayoutStatus, now time.Time) 
 	e.keepers(l)
 	nodes = topology.ByDisk(l.Automatic, nodes)
 	e.outdatedDisks = countOutdated(nodes)
-	for i := range nodes {
-		n := &nodes[i]
-		if n.Node == nil {
-			continue
-		}
+	for n := range responding(nodes) {
 		e.clock(n)
 		e.epoch(n, l)
 		e.hungDisks(n)
@@ -169,11 +165,7 @@ func (e *examination) files(n *peer.NodeStatus) {
 func (e *examination) versions(nodes []peer.NodeStatus) {
 	with := map[string][]string{}
 	var builds []string
-	for i := range nodes {
-		n := &nodes[i]
-		if n.Node == nil {
-			continue
-		}
+	for n := range responding(nodes) {
 		build := n.Node.Build
 		if build == "" {
 			build = "an unknown version"

@@ -97,11 +97,8 @@ func (e *examination) outOfSync(nodes []peer.NodeStatus, l *topology.LayoutStatu
 	var worst time.Duration
 	var pair string
 	disks := topology.DiskIDs(l)
-	for i := range nodes {
-		if nodes[i].Node == nil {
-			continue
-		}
-		s := &nodes[i].Node.OldestSync
+	for n := range responding(nodes) {
+		s := &n.Node.OldestSync
 		own, other := working[cmp.Or(disks[s.Backend], s.Backend)], working[cmp.Or(disks[s.With], s.With)]
 		if incomplete[other.group] {
 			continue

@@ -47,13 +47,8 @@ func damageRemedy(b *report.BackendReport) remedy.Steps {
 // groupsWithData returns the groups in which some backend reports objects, versions or shards.
 func groupsWithData(nodes []peer.NodeStatus) map[foci.Group]bool {
 	all := map[foci.Group]bool{}
-	for i := range nodes {
-		if n := nodes[i].Node; n != nil {
-			for j := range n.Backends {
-				b := &n.Backends[j]
-				all[b.Group] = all[b.Group] || b.CurrentObjects > 0 || b.Versions > 0 || b.Shards > 0
-			}
-		}
+	for _, b := range backends(nodes) {
+		all[b.Group] = all[b.Group] || b.CurrentObjects > 0 || b.Versions > 0 || b.Shards > 0
 	}
 	return all
 }

@@ -15,11 +15,7 @@ const guestWait = 2 * time.Second
 
 // checkStoredExpiries asks one node when the secrets of destinations and providers expire. Only a node can decrypt them.
 func (r *reader) checkStoredExpiries(ctx context.Context) (_ []Finding, err error) {
-	for i := range r.nodes {
-		n := &r.nodes[i]
-		if n.Node == nil {
-			continue
-		}
+	for n := range responding(r.nodes) {
 		var all []report.Expiry
 		err = peer.Of(r.client).Ask(ctx, n.ID, wire.AskExpiries, &all)
 		if err == nil || foci.KindOf(err) == foci.Denied || ctx.Err() != nil {

@@ -11,9 +11,8 @@ import (
 // historyLimit finds nodes whose data was written by a release that kept every version.
 func (e *examination) historyLimit(nodes []peer.NodeStatus) {
 	var names []string
-	for i := range nodes {
-		n := &nodes[i]
-		if n.Node != nil && slices.ContainsFunc(n.Node.Backends, func(b report.BackendReport) bool { return b.KeepsHistory }) {
+	for n := range responding(nodes) {
+		if slices.ContainsFunc(n.Node.Backends, func(b report.BackendReport) bool { return b.KeepsHistory }) {
 			names = append(names, n.Name)
 		}
 	}

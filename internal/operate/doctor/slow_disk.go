@@ -46,11 +46,7 @@ func (e *examination) slowDisks(nodes []peer.NodeStatus) {
 
 // eachMeasuredDisk calls visit for each backend that has a service time and is not hung.
 func eachMeasuredDisk(nodes []peer.NodeStatus, visit func(*peer.NodeStatus, *report.BackendReport)) {
-	for i := range nodes {
-		n := &nodes[i]
-		if n.Node == nil {
-			continue
-		}
+	for n := range responding(nodes) {
 		for j := range n.Node.Backends {
 			if b := &n.Node.Backends[j]; b.ServiceTime > 0 && !b.Hung {
 				visit(n, b)

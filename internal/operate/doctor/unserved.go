@@ -95,12 +95,9 @@ func (e *examination) remedyFor(n *peer.NodeStatus, b *report.BackendReport) rem
 
 // countOutdated returns the number of mergeable disks. The nodes must have one report for each disk.
 func countOutdated(nodes []peer.NodeStatus) (count int) {
-	for i := range nodes {
-		n := nodes[i].Node
-		for j := 0; n != nil && j < len(n.Backends); j++ {
-			if isMergeable(&n.Backends[j]) {
-				count++
-			}
+	for _, b := range backends(nodes) {
+		if isMergeable(b) {
+			count++
 		}
 	}
 	return count

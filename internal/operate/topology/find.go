@@ -141,18 +141,11 @@ func notMemberError(text string, others []peer.Route) error {
 // host.
 func hasAddress(r *peer.Route, text string) bool {
 	for _, a := range r.Addrs {
-		hostPort, _, _ := cutLast(a.Addr, ":")
+		hostPort, _, _ := strings.CutLast(a.Addr, ":")
 		host, _, err := net.SplitHostPort(hostPort)
 		if text == a.Addr || text == hostPort || err == nil && text == host {
 			return true
 		}
 	}
 	return false
-}
-
-func cutLast(s, sep string) (before, after string, found bool) {
-	if i := strings.LastIndex(s, sep); i >= 0 {
-		return s[:i], s[i+len(sep):], true
-	}
-	return s, "", false
 }
