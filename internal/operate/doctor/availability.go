@@ -85,7 +85,7 @@ func has(found []Finding, code Code) bool {
 }
 
 func (o *Observation) anyBackend(matches func(*report.BackendReport) bool) bool {
-	return slices.ContainsFunc(backends(o.Nodes), matches)
+	return slices.ContainsFunc(topology.BackendReports(o.Nodes), matches)
 }
 
 // isDataMissing reports whether the working disks may lack data. Any disk that is out of service may then have the only

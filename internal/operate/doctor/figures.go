@@ -105,7 +105,7 @@ func sample(ctx context.Context, cl *client.Client, nodes []peer.NodeStatus) (al
 // stageOf returns the progress of the slowest backend in a change of groups, and reports whether a backend has such work.
 func stageOf(nodes []peer.NodeStatus) (fraction float64, changing bool) {
 	fraction = 1
-	for n := range responding(nodes) {
+	for n := range topology.Responding(nodes) {
 		for _, w := range n.Node.GroupWork {
 			if !w.Done {
 				fraction, changing = min(fraction, w.Fraction), true

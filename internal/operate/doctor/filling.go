@@ -87,7 +87,7 @@ func (f *Forecast) When() string {
 func Forecasts(nodes []peer.NodeStatus) (all []Forecast) {
 	var reports []*report.BackendReport
 	perDay, reclaimable := map[topology.Volume]int64{}, map[topology.Volume]uint64{}
-	for n := range responding(nodes) {
+	for n := range topology.Responding(nodes) {
 		for j := range n.Node.Backends {
 			b := &n.Node.Backends[j]
 			perDay[topology.VolumeOf(b)] += b.Growth.PerDay
@@ -130,7 +130,7 @@ func (e *examination) growth(nodes []peer.NodeStatus) {
 // growthRemedy returns the step that gives a growing disk's data more room. The nodes report one backend for each disk.
 func growthRemedy(nodes []peer.NodeStatus, f *Forecast, owner string) remedy.Step {
 	disks, replace := 0, remedy.Step{}
-	for n := range responding(nodes) {
+	for n := range topology.Responding(nodes) {
 		disks += len(n.Node.Backends)
 		for j := range n.Node.Backends {
 			if b := &n.Node.Backends[j]; n.Name == f.Node && b.Dir == f.Dir {

@@ -89,7 +89,7 @@ func diskOf(n *peer.NodeStatus, b *report.BackendReport) Subject {
 
 // diskWithID returns the subject for a disk. The subject has no path unless the disk's node has reported the disk.
 func diskWithID(nodes []peer.NodeStatus, node string, id foci.BackendID) Subject {
-	for n := range responding(nodes) {
+	for n := range topology.Responding(nodes) {
 		if n.Name != node {
 			continue
 		}

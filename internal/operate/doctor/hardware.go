@@ -20,10 +20,7 @@ import (
 func Hardware(l *layout.Snapshot, nodes []peer.NodeStatus) []Finding {
 	var anonymous, overlays, inMemory, pools, unchecked []string
 	names, fileSystems := map[foci.BackendID]string{}, map[foci.BackendID]uint64{}
-	for _, n := range topology.ByDisk(l.IsAutomatic(), nodes) {
-		if n.Node == nil {
-			continue
-		}
+	for n := range topology.Responding(topology.ByDisk(l.IsAutomatic(), nodes)) {
 		for i := range n.Node.Backends {
 			b := &n.Node.Backends[i]
 			name, h := n.Name+" "+b.Dir, &b.Hardware

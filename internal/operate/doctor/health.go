@@ -30,7 +30,7 @@ func Reported(nodes []peer.NodeStatus, l *topology.LayoutStatus, now time.Time) 
 	e.keepers(l)
 	nodes = topology.ByDisk(l.Automatic, nodes)
 	e.outdatedDisks = countOutdated(nodes)
-	for n := range responding(nodes) {
+	for n := range topology.Responding(nodes) {
 		e.clock(n)
 		e.epoch(n, l)
 		e.hungDisks(n)
@@ -165,7 +165,7 @@ func (e *examination) files(n *peer.NodeStatus) {
 func (e *examination) versions(nodes []peer.NodeStatus) {
 	with := map[string][]string{}
 	var builds []string
-	for n := range responding(nodes) {
+	for n := range topology.Responding(nodes) {
 		build := n.Node.Build
 		if build == "" {
 			build = "an unknown version"

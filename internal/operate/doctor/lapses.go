@@ -97,7 +97,7 @@ func (e *examination) outOfSync(nodes []peer.NodeStatus, l *topology.LayoutStatu
 	var worst time.Duration
 	var pair string
 	disks := topology.DiskIDs(l)
-	for n := range responding(nodes) {
+	for n := range topology.Responding(nodes) {
 		s := &n.Node.OldestSync
 		own, other := working[cmp.Or(disks[s.Backend], s.Backend)], working[cmp.Or(disks[s.With], s.With)]
 		if incomplete[other.group] {

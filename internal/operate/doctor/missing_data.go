@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -47,7 +48,7 @@ func damageRemedy(b *report.BackendReport) remedy.Steps {
 // groupsWithData returns the groups in which some backend reports objects, versions or shards.
 func groupsWithData(nodes []peer.NodeStatus) map[foci.Group]bool {
 	all := map[foci.Group]bool{}
-	for _, b := range backends(nodes) {
+	for _, b := range topology.BackendReports(nodes) {
 		all[b.Group] = all[b.Group] || b.CurrentObjects > 0 || b.Versions > 0 || b.Shards > 0
 	}
 	return all

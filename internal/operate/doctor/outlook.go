@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -15,7 +16,7 @@ const guestWait = 2 * time.Second
 
 // checkStoredExpiries asks one node when the secrets of destinations and providers expire. Only a node can decrypt them.
 func (r *reader) checkStoredExpiries(ctx context.Context) (_ []Finding, err error) {
-	for n := range responding(r.nodes) {
+	for n := range topology.Responding(r.nodes) {
 		var all []report.Expiry
 		err = peer.Of(r.client).Ask(ctx, n.ID, wire.AskExpiries, &all)
 		if err == nil || foci.KindOf(err) == foci.Denied || ctx.Err() != nil {

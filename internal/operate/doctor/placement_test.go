@@ -112,7 +112,7 @@ func TestBalancingIsNoAlarm(t *testing.T) {
 		t.Errorf("got the verdict %+v, %v", v, err)
 	}
 	for _, want := range []string{"warning: all data is available", "critical: "} {
-		for _, b := range backends(o.Nodes) {
+		for _, b := range topology.BackendReports(o.Nodes) {
 			if b.Group == l.DefaultGroups[2] && (b.ID != needed.Backend || want == "critical: ") {
 				b.NotReady = "failed"
 			}

@@ -57,7 +57,7 @@ func (o *Observation) repairs() []Repair {
 		all = append(all, Repair{Kind: "shards", What: "rebuilding " + display.Plural(int(n), "shard"), Remaining: timeFor(float64(n), o.Figures.Rates.Shards)})
 	}
 	damaged, hints := 0, 0
-	for _, b := range backends(o.Nodes) {
+	for _, b := range topology.BackendReports(o.Nodes) {
 		damaged, hints = damaged+int(b.Damaged), hints+b.Hints
 	}
 	if damaged > 0 {
@@ -222,7 +222,7 @@ func (o *Observation) inTransfer() map[foci.BackendID]bool {
 // backend is assumed to be as large as the largest group.
 func (o *Observation) densities() map[foci.Group]float64 {
 	l, objects := o.Snapshot, map[foci.BackendID]uint64{}
-	for _, b := range backends(o.Nodes) {
+	for _, b := range topology.BackendReports(o.Nodes) {
 		if b.NotReady == "" {
 			objects[b.ID] = b.Objects
 		}

@@ -5,13 +5,14 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // historyLimit finds nodes whose data was written by a release that kept every version.
 func (e *examination) historyLimit(nodes []peer.NodeStatus) {
 	var names []string
-	for n := range responding(nodes) {
+	for n := range topology.Responding(nodes) {
 		if slices.ContainsFunc(n.Node.Backends, func(b report.BackendReport) bool { return b.KeepsHistory }) {
 			names = append(names, n.Name)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -46,7 +47,7 @@ func (e *examination) slowDisks(nodes []peer.NodeStatus) {
 
 // eachMeasuredDisk calls visit for each backend that has a service time and is not hung.
 func eachMeasuredDisk(nodes []peer.NodeStatus, visit func(*peer.NodeStatus, *report.BackendReport)) {
-	for n := range responding(nodes) {
+	for n := range topology.Responding(nodes) {
 		for j := range n.Node.Backends {
 			if b := &n.Node.Backends[j]; b.ServiceTime > 0 && !b.Hung {
 				visit(n, b)

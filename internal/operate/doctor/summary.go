@@ -196,7 +196,7 @@ func (o *Observation) countUp(ids []foci.NodeID) Count {
 func (o *Observation) capacity() Capacity {
 	c := Capacity{Space: o.Figures.Space}
 	objects, bytes := map[foci.Group]int64{}, map[foci.Group]int64{}
-	for _, b := range backends(o.Nodes) {
+	for _, b := range topology.BackendReports(o.Nodes) {
 		objects[b.Group] += b.CurrentObjects
 		bytes[b.Group] += b.ObjectBytes
 		c.Objects, c.ContentBytes = max(c.Objects, objects[b.Group]), max(c.ContentBytes, bytes[b.Group])
@@ -216,7 +216,7 @@ func (o *Observation) capacity() Capacity {
 }
 
 func (o *Observation) scrub() (s Scrub) {
-	for _, b := range backends(o.disks()) {
+	for _, b := range topology.BackendReports(o.disks()) {
 		if b.NotReady != "" || b.Disk != "" {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci/internal/base/mounts"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -95,7 +96,7 @@ func (e *examination) remedyFor(n *peer.NodeStatus, b *report.BackendReport) rem
 
 // countOutdated returns the number of mergeable disks. The nodes must have one report for each disk.
 func countOutdated(nodes []peer.NodeStatus) (count int) {
-	for _, b := range backends(nodes) {
+	for _, b := range topology.BackendReports(nodes) {
 		if isMergeable(b) {
 			count++
 		}

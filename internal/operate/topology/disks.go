@@ -3,6 +3,7 @@ package topology
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 
@@ -127,15 +128,32 @@ func DisksOf(l *LayoutStatus, nodes []peer.NodeStatus) (disks []BackendStatus) {
 	return disks
 }
 
+// Responding yields the nodes that have responded, and therefore have a report.
+func Responding(nodes []peer.NodeStatus) iter.Seq[*peer.NodeStatus] {
+	return func(yield func(*peer.NodeStatus) bool) {
+		for i := range nodes {
+			if nodes[i].Node != nil && !yield(&nodes[i]) {
+				return
+			}
+		}
+	}
+}
+
+// BackendReports returns the reports of all backends on the nodes that have responded.
+func BackendReports(nodes []peer.NodeStatus) (all []*report.BackendReport) {
+	for n := range Responding(nodes) {
+		for i := range n.Node.Backends {
+			all = append(all, &n.Node.Backends[i])
+		}
+	}
+	return all
+}
+
 // ReportsByID returns the reports of the backends on the nodes that have responded.
 func ReportsByID(nodes []peer.NodeStatus) map[foci.BackendID]*report.BackendReport {
 	all := map[foci.BackendID]*report.BackendReport{}
-	for i := range nodes {
-		if n := nodes[i].Node; n != nil {
-			for j := range n.Backends {
-				all[n.Backends[j].ID] = &n.Backends[j]
-			}
-		}
+	for _, b := range BackendReports(nodes) {
+		all[b.ID] = b
 	}
 	return all
 }

@@ -91,12 +91,8 @@ func ShardProblem(b *report.BackendReport) string {
 
 // MissingShards returns the number of missing shards on the nodes that have responded.
 func MissingShards(nodes []peer.NodeStatus) (missing int64) {
-	for i := range nodes {
-		if n := nodes[i].Node; n != nil {
-			for j := range n.Backends {
-				missing += n.Backends[j].MissingShards
-			}
-		}
+	for _, b := range BackendReports(nodes) {
+		missing += b.MissingShards
 	}
 	return missing
 }

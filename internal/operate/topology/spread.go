@@ -118,10 +118,7 @@ func SpreadRequest(l *layout.Snapshot, nodes []peer.NodeStatus, moves []NodeMove
 
 // configuredDir returns the absolute directory that a node's configuration gives a backend, or "".
 func configuredDir(nodes []peer.NodeStatus, id foci.BackendID) string {
-	for _, n := range nodes {
-		if n.Node == nil {
-			continue
-		}
+	for n := range Responding(nodes) {
 		for i := range n.Node.Backends {
 			if b := &n.Node.Backends[i]; b.ID == id && filepath.IsAbs(b.Dir) && filepath.Base(b.Dir) != "backend-"+id.Short() {
 				return b.Dir
