@@ -27,6 +27,7 @@ func TestWriteRightHasNoDetours(t *testing.T) {
 
 		// A writer's policy and ACL pass on the writer's access, and no more.
 		root.allowed("granting", createBucket, setVersioning("Enabled"), setDefaultRetention("GOVERNANCE", 30), enableACLs)
+		run(t, c, "", "bucket", "set", "granting", "--publishers", "writers", "--yes")
 		version := root.allowed("granting", putObject).header.Get("X-Amz-Version-Id")
 		rw.allowed("granting", setPolicy(allowAll, strings.Replace(allowAll, `{"AWS":"delegate"}`, `"*"`, 1)), setHold("ON"),
 			request("PUT", "?acl", "", "X-Amz-Grant-Full-Control: id=writer,id=delegate"))

@@ -215,9 +215,9 @@ func changes() []change {
 		{"DeleteBucketPolicy", "remove an Allow", owners &^ delegate, nil, remove("policy"), nil},
 		{"DeleteBucketPolicy", "remove a Deny", admin | granted, given(setPolicy(denyFrozen)), remove("policy"), nil},
 
-		{"PutBucketAcl", "publish", owners, given(enableACLs), publicBucket, nil},
+		{"PutBucketAcl", "publish", privileged, given(enableACLs), publicBucket, nil},
 		{"PutBucketAcl", "evade a Deny", unevaded, given(enableACLs, setPolicy(allowAll, denyWriter)), publicBucket, nil},
-		{"PutObjectAcl", "publish", writers, given(enableACLs, putObject), publicObject, nil},
+		{"PutObjectAcl", "publish", privileged, given(enableACLs, putObject), publicObject, nil},
 		{"PutObjectAcl", "evade a Deny", unevaded | key, given(enableACLs, putObject, setPolicy(allowAll, denyWriter)), publicObject, nil},
 		{"PutBucketOwnershipControls", "enable ACLs", owners, nil, enableACLs, nil},
 		{"DeleteBucketOwnershipControls", "enable ACLs", owners, nil, remove("ownershipControls"), nil},
@@ -402,6 +402,9 @@ func TestWhoMayChangeABucket(t *testing.T) {
 			buckets++
 			o := target{Name: foci.Name{Bucket: fmt.Sprint(tenantPrefix, buckets), Key: "a"}}
 			root.allowed(o.Bucket, createBucket, setPolicy(allowAll))
+			if strings.HasSuffix(row.what, " a Deny") { // Only the Deny must decide these rows.
+				run(t, c, "", "bucket", "set", o.Bucket, "--publishers", "writers", "--yes")
+			}
 			for _, q := range row.setup {
 				if id := root.allowed(o.Bucket, q).header.Get("X-Amz-Version-Id"); id != "" {
 					o.id = client.VersionID(id)
