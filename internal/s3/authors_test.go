@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/identity/account"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -17,6 +18,11 @@ func allowTo(principals, actions string) string {
 	return `{"Effect":"Allow","Principal":{"AWS":[` + principals + `]},"Action":[` + actions + `],"Resource":["ARN","ARN/*"]}`
 }
 
+// letWritersPublish lets the write right make the data of an administrator's bucket public.
+func (d *door) letWritersPublish(bucket string) {
+	d.check(d.s.catalog.Store(d.t.Context(), bucket, catalog.Publishing, []byte(reserved.WritersPublish)))
+}
+
 func TestStatementsKeepTheirRank(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -24,6 +30,7 @@ func TestStatementsKeepTheirRank(t *testing.T) {
 		const bucket = "ranks"
 		admin, app, ops := d.as("admin", rights.Full()), d.addUser("app", bucket+"=rw"), d.addUser("ops", "other=r")
 		admin.versioned(bucket)
+		d.letWritersPublish(bucket)
 		admin.store("/"+bucket+"/k", "x")
 		wantSuspension := func(h holder, status int) {
 			t.Helper()

@@ -132,6 +132,7 @@ func TestWriteOnlyUserCannotGrantReading(t *testing.T) {
 		const bucket = "drop-box"
 		const acls = "<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>"
 		d.bucket(bucket)
+		d.letWritersPublish(bucket)
 		d.want(d.do("PUT", "/drop-box?ownershipControls", acls), 200, "")
 		d.want(d.do("PUT", "/drop-box/secret", "x"), 200, "")
 		policy := policyOf(bucket, `{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"ARN/*"}`)

@@ -145,6 +145,7 @@ func TestNamedKeyIsNotWidened(t *testing.T) {
 		d := newDoor(t)
 		const bucket = "narrow"
 		d.openBucket(bucket, "narrow-ann")
+		d.letWritersPublish(bucket)
 		d.putVersion("/narrow/in/source")
 		version := d.putVersion("/narrow/a")
 		d.addUser("narrow-ann", "other=rw")

@@ -32,6 +32,8 @@ type Editor interface {
 	IsAdmin() bool
 	// IsRestricted reports whether the client is a restricted key, which may add defaults but not change them.
 	IsRestricted() bool
+	// IsGrantee reports whether the client is a user whose access to the bucket comes only from policies or ACLs.
+	IsGrantee() bool
 	// User returns the name of the user or person behind the client, or "" for an anonymous client.
 	User() string
 	// MayWeaken fails with AccessDenied unless the admin right or an administrator's policy allows the operation. The

@@ -38,13 +38,21 @@ func (c *Catalog) Publishers(ctx context.Context, bucket string) (string, error)
 	return reserved.AdminsPublish, err
 }
 
-// MayPublish fails with AccessDenied unless an editor may use an operation to add public access to a bucket.
+// MayPublish fails with AccessDenied unless an editor may use an operation to add public access to a bucket. The
+// caller has authorized the operation, so a grantee has been given that very operation.
 func (c *Catalog) MayPublish(ctx context.Context, e Editor, bucket, operation string) error {
-	if e.IsAdmin() {
+	if e.IsAdmin() || e.IsGrantee() {
 		return nil
 	}
 	if who, err := c.Publishers(ctx, bucket); err != nil || who == reserved.WritersPublish {
 		return err
+	}
+	if e.User() == "" { // Only a publisher can have added the public grant that an anonymous client uses.
+		policy, errPolicy := c.Policy(ctx, bucket)
+		acl, errACL := c.BucketACL(ctx, bucket)
+		if err := cmp.Or(errPolicy, errACL); err != nil || acl.Public() || policy != nil && policy.Public() {
+			return err
+		}
 	}
 	err := e.MayWeaken(operation, "make data public in a bucket that an administrator has created")
 	if denial := s3err.Of(err); err != nil && denial.Code == s3err.AccessDenied.Code {

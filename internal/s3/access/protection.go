@@ -39,6 +39,12 @@ func (c *Checker) IsAdmin() bool { return c.req.Client.Rights.Allows(rights.Admi
 // IsRestricted implements [catalog.Editor].
 func (c *Checker) IsRestricted() bool { return c.req.Client.Restricted() }
 
+// IsGrantee implements [catalog.Editor]. A key or a session never counts, because its owner may have the write right.
+func (c *Checker) IsGrantee() bool {
+	client := c.req.Client
+	return c.User() != "" && !client.Restricted() && client.Session == nil && !client.Rights.Allows(rights.Write, c.req.Bucket)
+}
+
 // User implements [catalog.Editor].
 func (c *Checker) User() string { return cmp.Or(c.req.Client.Identity.Owner(), c.req.Client.Name) }
 
