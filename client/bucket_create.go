@@ -37,6 +37,8 @@ import (
 //  3. Every step can be repeated. A creation with the same digest therefore takes over a claim at once, and finishes it.
 //  4. A creator sends no write later than claimWork after its claim. A creation with another digest waits for claimLifetime,
 //     and then discards the claim and its records.
+//  5. Gateways ignore the ACL until step 5, because a native write can create the bucket beside an abandoned claim. No other
+//     record of a claim may grant access.
 //
 // [Client.CreateBucket] has no records, so step 4 is its only write, and it needs no marker.
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -42,6 +43,25 @@ func TestReusedNameInheritsNothing(t *testing.T) {
 			}
 			checked(0, cl.RemoveBucket(ctx, n.Bucket, client.BucketOptions{}))(t)
 		}
+	})
+}
+
+func TestNewHistoryLimitDoesNotKeepThePredecessorsObjects(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s, ctx := newCluster(t, 3).dial(client.SessionOptions{}), t.Context()
+		n, spec := foci.Name{Bucket: "reused", Key: "key"}, client.BucketSpec{Retention: &client.Retention{Versions: 5, Age: time.Hour}}
+		var deleted []foci.Version
+		for i := range 2 {
+			if i > 0 {
+				checked(0, s.Client().RemoveBucket(ctx, n.Bucket, client.BucketOptions{}))(t)
+			}
+			checked(s.MakeBucket(ctx, n.Bucket, spec))(t)
+			deleted = append(deleted, checked(s.Put(ctx, n, strings.NewReader("x"), 1, client.PutOptions{}))(t).Version)
+			checked(s.Remove(ctx, n))(t)
+		}
+		wantKind(t, foci.Gone, failed(s.Get(ctx, n, client.GetOptions{Version: deleted[0]})))
+		checked(s.Get(ctx, n, client.GetOptions{Version: deleted[1]}))(t).Close()
 	})
 }
 

@@ -154,6 +154,11 @@ func (r *s3Records) ensureMarker(ctx context.Context) error {
 	if !r.marker.IsZero() && !r.isPending {
 		return nil
 	}
+	if r.isPending { // A final marker would put the unfinished creation's ACL in force.
+		if err := r.removeSetting(ctx, reserved.ACL, r.settings[slices.Index(reserved.Settings, reserved.ACL)]); err != nil {
+			return err
+		}
+	}
 	o := PutOptions{IfAbsent: r.marker.IsZero(), IfVersion: r.marker}
 	made, err := r.s.Put(ctx, reserved.Name(reserved.Marker, r.bucket), strings.NewReader(""), 0, o)
 	if foci.KindOf(err) == foci.PreconditionFailed {

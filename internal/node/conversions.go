@@ -43,7 +43,7 @@ func (ls *layoutService) createBucket(ctx context.Context, l *layout.Snapshot, b
 	}
 	n := &layout.NewBucket{
 		Name: b.Name, Groups: b.Groups, HistoryLimit: b.HistoryLimit, Erasure: code, ErasureMinSize: b.ErasureMinSize, FileSystem: b.FileSystem,
-		Replicas: b.Replicas, Compression: b.Compression, Settings: b.Settings, KeepPlacement: b.KeepPlacement,
+		Replicas: b.Replicas, Compression: b.Compression, Settings: b.Settings, KeepPlacement: b.KeepPlacement, Now: ls.cfg.Now(),
 	}
 	if err := l.ChooseGroups(n); err != nil {
 		return nil, err

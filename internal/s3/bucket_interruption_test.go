@@ -52,6 +52,24 @@ func configuredBucket(t *testing.T, bucket string) (*door, *client.Client) {
 	return d, c
 }
 
+func TestAbandonedCreationDoesNotPublishAFirstWrite(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		d, ctx := newDoor(t), t.Context()
+		d.want(d.do("PUT", "/claimed", "", "X-Amz-Acl: public-read"), 200, "")
+		// Content makes the marker pending again, as if the creation had ended before its last step.
+		for _, n := range []foci.Name{reserved.Name(reserved.Marker, "claimed"), {Bucket: "claimed", Key: "private"}} {
+			_, err := d.s.s.Put(ctx, n, strings.NewReader("x"), 1, client.PutOptions{})
+			d.check(err)
+		}
+		d.want(d.send(d.request("GET", "/claimed", "")), 403, "AccessDenied")
+		d.want(d.do("PUT", "/claimed?tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"), 204, "")
+		if d.hasRecord(reserved.ACL, "claimed") {
+			t.Error("the first setting has adopted the ACL of the abandoned creation")
+		}
+	})
+}
+
 func TestInterruptedBucketRemovalCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	for _, last := range []string{reserved.ACL, reserved.Policy, reserved.Tags} {

@@ -57,6 +57,16 @@ func (c *Catalog) HasBucket(ctx context.Context, name string) (bool, error) {
 	return c.session.BucketExists(ctx, name)
 }
 
+// isPending reports whether a bucket's marker is the claim of an unfinished creation. The ACL of such a creation must not
+// apply, because a native write may have created a private bucket under the name since.
+func (c *Catalog) isPending(ctx context.Context, bucket string) (bool, error) {
+	marker, err := c.session.Stat(ctx, bucketRecord(bucket))
+	if foci.KindOf(err) == foci.NotFound {
+		return false, nil
+	}
+	return marker.Size > 0, err
+}
+
 // pinBucket writes the bucket's record if it has none. Without the record, a bucket that was created
 // implicitly by its first object would vanish with its last object and leave its settings to the next
 // bucket of that name. pinBucket bypasses the cache, which may still list a removed bucket.
@@ -71,6 +81,11 @@ func (c *Catalog) pinBucket(ctx context.Context, bucket string) error {
 	c.buckets.Forget(bucket)
 	if err := c.RequireBucket(ctx, bucket); err != nil {
 		return err
+	}
+	if !o.IfAbsent { // A final marker would put the unfinished creation's ACL in force.
+		if err := c.Remove(ctx, bucket, ACL); err != nil {
+			return err
+		}
 	}
 	_, err := c.session.Put(ctx, bucketRecord(bucket), strings.NewReader(""), 0, o)
 	if foci.KindOf(err) == foci.PreconditionFailed {

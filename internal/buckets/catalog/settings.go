@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3proto/s3err"
 	"github.com/foci-store/foci/internal/s3proto/s3xml"
@@ -46,6 +47,11 @@ func (c *Catalog) ReadWithInfo(ctx context.Context, bucket string, d *Document) 
 	defer r.Close()
 	if d.bound {
 		if leftover, err := c.isLeftover(ctx, bucket, &r.Info); err != nil || leftover {
+			return nil, info, err
+		}
+	}
+	if d.Prefix == reserved.ACL {
+		if isPending, err := c.isPending(ctx, bucket); err != nil || isPending {
 			return nil, info, err
 		}
 	}

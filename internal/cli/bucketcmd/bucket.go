@@ -178,8 +178,8 @@ func bucketRemove(a *command.App) *cobra.Command {
 policy and other S3 settings are removed too, and its open multipart uploads are aborted. If the
 command is interrupted, run it again.
 
-The bucket's name stays assigned to its groups and its erasure code, so a later put recreates the
-bucket with both. If the bucket is still being created, the creation is canceled.
+A later bucket with the same name does not inherit the redundancy. If the bucket is still being
+created, the creation is canceled.
 
 This command needs an administrator credential, such as the admin.credential file that foci serve creates.
 

@@ -90,6 +90,8 @@ type NewBucket struct {
 	// KeepPlacement leaves the name on its present groups and code, so that its tombstones need not be gone. The caller must
 	// have given the name the placement that the other fields describe.
 	KeepPlacement bool
+	// Now is the time of the creation, in nanoseconds since 1970. Earlier history belongs to a removed bucket.
+	Now int64
 }
 
 // refuseRecoding returns the error for a change of the code or the groups of a bucket that has shards.

@@ -82,8 +82,13 @@ func (ed BucketEditor) keepPlacement(n *NewBucket) (*Layout, error) {
 		}
 		old = next.ownEntryOf(n.Name)
 	}
+	// Without a former limit of zero, the new limit would keep the removed bucket's deleted objects readable as history.
+	var past *PastHistoryLimit
+	if n.HistoryLimit != nil && n.Now != 0 {
+		past = &PastHistoryLimit{Former: formerList{{Ended: n.Now}}}
+	}
 	next.setBucket(n.Name, Bucket{
-		Groups: old.Groups, FollowsDefault: old.FollowsDefault, Erasure: old.Erasure, Since: old.Since,
+		Groups: old.Groups, FollowsDefault: old.FollowsDefault, Erasure: old.Erasure, Since: old.Since, PastHistoryLimit: past,
 		FixedReplicas: n.Replicas > 0, HistoryLimit: n.HistoryLimit, FileSystem: n.FileSystem, Compression: ed.base.CompressionFor(n.Compression),
 	})
 	if (next.RegroupOf(n.Name) == nil) != (ed.base.RegroupOf(n.Name) == nil) { // The bucket would join or leave the change halfway.

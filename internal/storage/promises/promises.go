@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paxos/promise"
@@ -116,7 +117,11 @@ func (p *Store) persist(n *promise.Update) error {
 		t.Doubts = encodedDoubts(p.durable.Doubts).Append(nil)
 	}
 	err := vfs.WriteFile(p.fs, p.path, jsonsum.Encode(&t))
-	if p.unwritten = err != nil; err != nil {
+	p.unwritten = err != nil
+	if errors.Is(err, syscall.ENOSPC) { // The backend's own writes leave room for this file.
+		return foci.Errorf(foci.ReadOnly, "%s: %w", File, foci.ErrNoReserve)
+	}
+	if err != nil {
 		return foci.Errorf(foci.ReadOnly, "%s: %w", File, err)
 	}
 	return nil
