@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
@@ -242,15 +243,13 @@ func (r *s3Records) awaitGateways(ctx context.Context) error {
 	if !r.hasSettings() {
 		return nil
 	}
-	select {
-	case <-time.After(reserved.CacheTime):
-		return nil
-	case <-ctx.Done():
+	if !wait.For(ctx, reserved.CacheTime) {
 		return &foci.Error{
 			Kind: foci.OutcomeUnknown, Where: "bucket " + r.bucket, Err: context.Cause(ctx),
 			Msg: "the bucket's S3 settings were removed, but gateways may still have them cached", Fix: "wait a second before you reuse the name",
 		}
 	}
+	return nil
 }
 
 // discard removes the records of a bucket that does not exist: those that an earlier bucket has left behind, as RemoveBucket

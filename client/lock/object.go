@@ -106,8 +106,7 @@ func retryable(err error) bool {
 func (s *Session) create(ctx context.Context, n foci.Name) (*lockstate.Lock, foci.Version, error) {
 	l := lockstate.New(1, 0)
 	v, err := s.write(ctx, n, l.Encode(), l.Token, foci.Version{})
-	var f foci.Fenced
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[foci.Fenced](err); ok {
 		l.Token = f.Token
 		v, err = s.write(ctx, n, l.Encode(), l.Token, foci.Version{})
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 // Change is the state of an object after a change.
@@ -44,10 +45,7 @@ func Watch(ctx context.Context, s *client.Session, n foci.Name) iter.Seq2[Change
 				}
 			}
 			if err != nil { // Too few replicas respond. Retry.
-				select {
-				case <-time.After(minCheckInterval):
-				case <-ctx.Done():
-				}
+				wait.For(ctx, minCheckInterval)
 				continue
 			}
 			if seen.Less(now.Version) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
@@ -135,10 +136,7 @@ func (ls *layoutService) requireNoVersions(ctx context.Context, name string) err
 		if _, err := peer.AskOwners(ctx, l.Quorum(groups, foci.Quorum.Need(len(groups))), false, ask); err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(emptyCheckPause):
-		}
+		wait.For(ctx, emptyCheckPause)
 	}
 	return &foci.Error{
 		Kind: foci.Invalid, Where: "bucket " + name, Msg: "cannot be removed: the bucket has object lock, and too few groups confirm that it has no versions",

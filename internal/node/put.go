@@ -193,8 +193,7 @@ const prepareReplySize = 512
 // failStore responds with a backend's error. If the backend adopted a newer layout while the record
 // was queued, the response carries the new epoch, as in [replicaService.backend].
 func failStore(in *mesh.Incoming, err error) {
-	var sealed store.Sealed
-	if errors.As(err, &sealed) {
+	if sealed, ok := errors.AsType[store.Sealed](err); ok {
 		in.FailWith(&wire.Error{Kind: foci.StaleLayout, Epoch: foci.Epoch(sealed), Text: sealed.Error()})
 		return
 	}

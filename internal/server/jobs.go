@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/jobs/backups"
 	"github.com/foci-store/foci/internal/jobs/expiry"
 	"github.com/foci-store/foci/internal/jobs/mirror"
@@ -25,9 +26,7 @@ import (
 func runJobs(ctx context.Context, n *node.Node, fsys vfs.FS, dir string, own *client.Client, keys *auth.Keys, log *slog.Logger) {
 	n.Peer().TakeOverIf(job.Store{Session: own.Session(client.SessionOptions{})}.CheckTakeover)
 	for n.Layout() == nil || n.Layout().Node(n.ID()) == nil { // A node gets its name when it joins a layout.
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if !wait.For(ctx, time.Second) {
 			return
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/csi/internal/driver"
 	"github.com/foci-store/foci/csi/internal/provision"
 	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -116,10 +117,8 @@ func dialPatiently(ctx context.Context, cfg client.Config) (*client.Client, erro
 			return c, err
 		}
 		slog.Warn("waiting for the cluster", "err", err.Error())
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, dialPause) {
 			return nil, err
-		case <-time.After(dialPause):
 		}
 	}
 }

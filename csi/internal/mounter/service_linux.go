@@ -15,6 +15,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/csi/internal/serial"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/mounting"
 )
 
@@ -171,10 +172,8 @@ func (s *Service) stopAll() error {
 
 func (s *Service) keepSweeping(ctx context.Context) {
 	for {
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, sweepInterval) {
 			return
-		case <-time.After(sweepInterval):
 		}
 		var used []string
 		for _, p := range s.running() {

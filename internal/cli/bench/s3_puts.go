@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 // S3PutsReport holds the results of [S3Puts].
@@ -43,14 +44,11 @@ func S3Puts(ctx context.Context, s *client.Session, size int64, o *S3Options) (*
 	put := func(ctx context.Context, i int64) error {
 		for attempt := 1; ; attempt++ {
 			err := c.put(ctx, i)
-			var refused *statusError
-			if !errors.As(err, &refused) || !bytes.Contains(refused.body, []byte("<Code>SlowDown</Code>")) || attempt == maxPutAttempts {
+			if refused, ok := errors.AsType[*statusError](err); !ok || !bytes.Contains(refused.body, []byte("<Code>SlowDown</Code>")) || attempt == maxPutAttempts {
 				return err
 			}
 			slowDowns.Add(1)
-			select {
-			case <-time.After(time.Second + rand.N(time.Second)):
-			case <-ctx.Done():
+			if !wait.For(ctx, time.Second+rand.N(time.Second)) {
 				return err
 			}
 		}

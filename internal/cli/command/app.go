@@ -61,8 +61,7 @@ func (a *App) Execute(ctx context.Context, root *cobra.Command) int {
 		err := root.ExecuteContext(ctx)
 		return cmp.Or(err, a.listErr)
 	})
-	var ended Exit
-	if errors.As(err, &ended) {
+	if ended, ok := errors.AsType[Exit](err); ok {
 		return int(ended)
 	}
 	status := ExitStatus(err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -95,10 +96,8 @@ func showEvents(ctx context.Context, a *command.App, c *client.Client, timeout t
 			}
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, eventsPollInterval) {
 			return nil
-		case <-time.After(eventsPollInterval):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -75,10 +76,8 @@ func watchTxns(ctx context.Context, a *command.App, cl *client.Client, watch boo
 		if err != nil || !watch {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, every) {
 			return nil
-		case <-time.After(every):
 		}
 		if !a.JSON {
 			if err := errors.Join(a.Line(""), a.Line("%s", command.FormatTime(time.Now()))); err != nil {

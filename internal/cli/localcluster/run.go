@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 // Runner runs the processes of a local cluster.
@@ -175,10 +177,8 @@ func (r *Runner) watch(ctx context.Context, l *Spec, c *child) {
 		if !r.Respawn || r.skips(l, c.node) {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, respawnDelay) {
 			return
-		case <-time.After(respawnDelay):
 		}
 		next, err := r.start(c.node)
 		if err != nil {

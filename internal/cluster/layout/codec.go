@@ -316,8 +316,7 @@ func decodeStrict(b []byte, v any) error {
 // other error is bad JSON and becomes Invalid.
 func invalid(where string, err error) error {
 	kind := foci.Invalid
-	var e *foci.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*foci.Error](err); ok {
 		kind = e.Kind
 	}
 	return foci.Errorf(kind, "%s: %w", where, err)

@@ -61,8 +61,7 @@ func (w *watch) pollNode(id foci.NodeID) error {
 		r, err := l.Call(ctx, foci.State, wire.MethodWatch, q.Append(nil), nil)
 		cancel()
 		if err != nil {
-			var e *foci.Error
-			if errors.As(err, &e) && e.RetryAfter > 0 {
+			if e, ok := errors.AsType[*foci.Error](err); ok && e.RetryAfter > 0 {
 				w.pause(e.RetryAfter)
 			}
 			return err

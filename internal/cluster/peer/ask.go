@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -58,10 +59,8 @@ func (p *Peer) ask(ctx context.Context, node foci.NodeID, m wire.Method, q codec
 	}
 	r, err := call()
 	for late := time.Now().Add(busyFor); foci.KindOf(err) == foci.Busy && time.Now().Before(late); r, err = call() {
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, busyPause) {
 			return err
-		case <-time.After(busyPause):
 		}
 	}
 	if err != nil {
@@ -99,8 +98,7 @@ func Answered(err error) bool {
 // StaleEpoch returns the epoch of the node that rejected a request for using an
 // older layout. It returns 0 for any other error.
 func StaleEpoch(err error) foci.Epoch {
-	var peerErr *mesh.PeerError
-	if errors.As(err, &peerErr) && foci.KindOf(err) == foci.StaleLayout {
+	if peerErr, ok := errors.AsType[*mesh.PeerError](err); ok && foci.KindOf(err) == foci.StaleLayout {
 		return peerErr.Epoch
 	}
 	return 0

@@ -186,8 +186,7 @@ func (m *Machine) backOff(p *pending, minDelay time.Duration) {
 
 // retryAfter returns the RetryAfter value of an error.
 func retryAfter(err error) time.Duration {
-	var e *foci.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*foci.Error](err); ok {
 		return e.RetryAfter
 	}
 	return 0

@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -235,10 +236,8 @@ func whileBusy(ctx context.Context, change func() error) error {
 		if err := change(); foci.KindOf(err) != foci.Busy || time.Now().After(deadline) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, 100*time.Millisecond+rand.N(100*time.Millisecond)) {
 			return context.Cause(ctx)
-		case <-time.After(100*time.Millisecond + rand.N(100*time.Millisecond)):
 		}
 	}
 }

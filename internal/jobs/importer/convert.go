@@ -84,8 +84,7 @@ func convertRule(t *tree, number int, keepStatus bool) (rule, name string, trans
 
 // faultText returns the message of an error without the S3 error code.
 func faultText(err error) string {
-	var f *s3err.Fault
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*s3err.Fault](err); ok {
 		return f.Msg
 	}
 	return err.Error()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 // keySync brings one key in Foci up to date.
@@ -59,10 +60,7 @@ func (k *keySync) sync(ctx context.Context) {
 			return
 		}
 		if k.stale = true; isOutage(err) {
-			select {
-			case <-ctx.Done():
-			case <-time.After(time.Duration(attempt) * 250 * time.Millisecond):
-			}
+			wait.For(ctx, time.Duration(attempt)*250*time.Millisecond)
 		}
 	}
 }

@@ -111,10 +111,8 @@ func (c *Collector) serveRequest(ctx context.Context) {
 		} else if try >= requestTries || c.Report().Blocked == 0 && !c.requests.disputed.Load() {
 			break
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 	if !q.ManifestsOnly { // foci gc requests a compaction next

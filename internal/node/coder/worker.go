@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/ring"
@@ -86,10 +87,8 @@ func (w *worker) run(ctx context.Context) {
 		if next.IsZero() && ctx.Err() == nil {
 			continue
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, minPause) {
 			return
-		case <-time.After(minPause):
 		}
 		select {
 		case <-ctx.Done():

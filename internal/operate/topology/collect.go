@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -72,9 +73,6 @@ func Collect(ctx context.Context, c *client.Client, o CollectOptions) ([]peer.Pr
 		if o.Progress != nil {
 			o.Progress(slices.Clone(all))
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(collectPoll):
-		}
+		wait.For(ctx, collectPoll)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
@@ -104,10 +105,7 @@ func findNewMember(ctx context.Context, cl *client.Client, l *LayoutStatus, text
 		case time.Now().After(deadline) || ctx.Err() != nil:
 			return nil, notMemberError(text, others)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(discoveryInterval):
-		}
+		wait.For(ctx, discoveryInterval)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
@@ -27,9 +28,7 @@ func (s Store) Await(ctx context.Context, name string, done func(*Status) (bool,
 		} else if ctx.Err() == nil && !errors.Is(err, foci.NoQuorum) {
 			return last, err
 		}
-		select {
-		case <-time.After(awaitInterval):
-		case <-ctx.Done():
+		if !wait.For(ctx, awaitInterval) {
 			msg := fmt.Sprintf("stopped waiting for the job, which is %s with a lag of %s", last.Health, last.Lag.Round(time.Second))
 			return last, &foci.Error{Kind: foci.Canceled, Where: "job " + name, Msg: msg, Err: context.Cause(ctx), Fix: "run foci jobs show for details"}
 		}

@@ -112,12 +112,10 @@ func (t *transport) awaitResume(ctx context.Context) error {
 	if left <= 0 {
 		return nil
 	}
-	select {
-	case <-ctx.Done():
+	if !wait.For(ctx, left) {
 		return ctx.Err()
-	case <-time.After(left):
-		return nil
 	}
+	return nil
 }
 
 // observe starts a pause if the store is throttling. Throttling responses to concurrent requests count as one.

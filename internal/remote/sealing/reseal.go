@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -58,11 +59,9 @@ func (r *Resealer) Run(ctx context.Context, log *slog.Logger) {
 				log.Debug("cannot maintain the key that encrypts secrets yet", "err", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, keyCheckInterval) {
 			r.finish(context.WithoutCancel(ctx), sealed, log)
 			return
-		case <-time.After(keyCheckInterval):
 		}
 	}
 }

@@ -125,8 +125,7 @@ func Open(o *Options, files *vfs.Waiting) (*Index, error) {
 		}
 	}
 	// An I/O error does not justify a rebuild, but a missing file does.
-	var disk syscall.Errno
-	if errors.As(err, &disk) && disk != syscall.ENOENT {
+	if disk, ok := errors.AsType[syscall.Errno](err); ok && disk != syscall.ENOENT {
 		return nil, &foci.Error{
 			Kind: foci.ReadOnly, Op: "open index", Where: o.path(), Err: err, Msg: "the index cannot be opened",
 			Fix: "free space or repair the disk; you can also remove the index directory, which is rebuilt from the log",

@@ -147,8 +147,7 @@ func Free(fs FS, dir string) (bytes uint64, ok bool) {
 
 // Cause strips the operation and the path from an error of package os.
 func Cause(err error) error {
-	var p *os.PathError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*os.PathError](err); ok {
 		return p.Err
 	}
 	return err

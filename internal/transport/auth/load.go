@@ -116,8 +116,7 @@ func unreadable(path string, err error) error {
 
 // withoutPath returns the cause of a file system error, for a message that names the path itself.
 func withoutPath(err error) error {
-	var p *fs.PathError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*fs.PathError](err); ok {
 		return p.Err
 	}
 	return err
@@ -125,8 +124,7 @@ func withoutPath(err error) error {
 
 // withPath adds the file's path to an error about its content.
 func withPath(path string, err error) error {
-	var e *foci.Error
-	if errors.As(err, &e) && e.Where != "" {
+	if e, ok := errors.AsType[*foci.Error](err); ok && e.Where != "" {
 		return err
 	}
 	return &foci.Error{Kind: foci.KindOf(err), Where: path, Msg: "cannot be used", Err: err}

@@ -102,8 +102,7 @@ func EncodeError(err error) wire.Error {
 	if errors.As(err, &e) {
 		w.RetryAfter = e.RetryAfter.Round(time.Millisecond)
 	}
-	var p *PeerError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*PeerError](err); ok {
 		w.Epoch = p.Epoch
 		if e == p.err { // a relay forwards the peer's error unchanged
 			w.Text, w.From, w.Overload = e.Msg, p.Node, p.Overload

@@ -18,8 +18,7 @@ func (m *Mesh) auditRefusal(from net.Addr, err error) {
 		return
 	}
 	e := audit.Entry{Interface: audit.Native, Action: "handshake", Address: from.String(), Reason: err.Error()}
-	var known *handshake.RefusedPeer
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[*handshake.RefusedPeer](err); ok {
 		e.Principal = string(known.Principal)
 	}
 	m.cfg.Audit.Denied(e)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/link"
 	"github.com/foci-store/foci/internal/transport/interfaces"
 )
@@ -115,9 +116,7 @@ func (m *Mesh) acceptAll(ln net.Listener, table foci.Table) {
 		}
 		failures++
 		m.log.Warn("cannot accept a connection", "addr", ln.Addr(), "err", err)
-		select {
-		case <-time.After(link.Backoff(failures, 5*time.Millisecond, time.Second, 0.5)):
-		case <-m.ctx.Done():
+		if !wait.For(m.ctx, link.Backoff(failures, 5*time.Millisecond, time.Second, 0.5)) {
 			return
 		}
 	}
