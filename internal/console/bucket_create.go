@@ -57,7 +57,7 @@ func (h *newBucketHandlers) createByName(w http.ResponseWriter, r *http.Request)
 	name := strings.TrimSpace(f.Get("bucket"))
 	err := foci.ValidateBucket(name)
 	if err == nil {
-		err = h.policy.buckets(ctx).Create(ctx, name, &bucketadmin.Creation{BucketOptions: client.BucketOptions{Why: "foci console: create bucket " + name}})
+		err = h.policy.buckets(ctx).Create(ctx, name, client.BucketOptions{Why: "foci console: create bucket " + name})
 	}
 	switch kind := foci.KindOf(err); {
 	case err == nil:
@@ -177,11 +177,10 @@ func (h *newBucketHandlers) createBucket(w http.ResponseWriter, r *http.Request)
 		f.refuse("", invalidf("set the versioning state and the quota after the bucket has been created"))
 	}
 	l := peer.Of(h.client).Layout()
-	o := &bucketadmin.Creation{BucketOptions: f.placement(l.IsAutomatic()), Encryption: client.Encryption{Key: f.Get("encryption")}, Lock: change.ObjectLock}
-	if o.Encryption.Key == l.DefaultEncryption { // The bucket follows the default, and needs no setting.
-		o.Encryption = client.Encryption{}
-	} else if r.PostForm.Has("encryption") {
-		o.BucketOptions.Encryption = &o.Encryption
+	o := f.placement(l.IsAutomatic())
+	o.ObjectLock = change.ObjectLock
+	if key := f.Get("encryption"); f.Has("encryption") && key != l.DefaultEncryption { // Otherwise the bucket follows the default.
+		o.Encryption = &client.Encryption{Key: key}
 	}
 	o.Compression = cmp.Or(change.Compression, client.CompressionOff) // The form starts with the cluster's default.
 	o.DryRun, o.Why = true, "foci console: create bucket "+b.Name
@@ -213,9 +212,7 @@ func (h *newBucketHandlers) createBucket(w http.ResponseWriter, r *http.Request)
 		return err
 	}
 	o.DryRun = false
-	plain := *o
-	plain.OmitDefaults(l, b.Name)
-	if err := h.policy.buckets(ctx).Create(ctx, b.Name, &plain); err != nil {
+	if err := h.policy.buckets(ctx).Create(ctx, b.Name, bucketadmin.WithoutDefaults(l, o)); err != nil {
 		f.refuse("", err)
 		return h.renderNewBucket(w, r, f)
 	}

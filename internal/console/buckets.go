@@ -23,7 +23,7 @@ type Buckets interface {
 	// exist.
 	Stat(ctx context.Context, name string) (client.Bucket, error)
 	// Create creates a bucket. Only an administrator may choose more than the name.
-	Create(ctx context.Context, name string, c *bucketadmin.Creation) error
+	Create(ctx context.Context, name string, o client.BucketOptions) error
 	// Remove removes an empty bucket.
 	Remove(ctx context.Context, name string, o client.BucketOptions) error
 	// Check fails if Set would be denied or refused. It changes nothing.
@@ -61,8 +61,8 @@ func (n NativeBuckets) Stat(ctx context.Context, name string) (client.Bucket, er
 }
 
 // Create implements [Buckets].
-func (n NativeBuckets) Create(ctx context.Context, name string, c *bucketadmin.Creation) error {
-	return bucketadmin.Create(ctx, n.Session.Client(), name, c)
+func (n NativeBuckets) Create(ctx context.Context, name string, o client.BucketOptions) error {
+	return bucketadmin.Create(ctx, n.Session.Client(), name, o)
 }
 
 // Remove implements [Buckets].

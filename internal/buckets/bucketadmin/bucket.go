@@ -1,7 +1,6 @@
 package bucketadmin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,39 +37,26 @@ func Groups(all []uint) (groups []foci.Group, err error) {
 	return groups, nil
 }
 
-// Creation describes a new bucket.
-type Creation struct {
-	client.BucketOptions
-	Encryption client.Encryption  // Encryption is the default encryption, or zero.
-	Lock       *client.BucketLock // Lock, unless it is nil, enables object lock and versioning.
-}
-
 // Create creates a bucket for an administrator; see [client.Session.MakeBucket]. It fails with Invalid if the bucket exists.
-func Create(ctx context.Context, cl *client.Client, name string, c *Creation) error {
-	spec := client.BucketSpec{BucketOptions: c.BucketOptions, AdminsPublish: true}
-	spec.ObjectLock, spec.Encryption = cmp.Or(c.Lock, spec.ObjectLock), cmp.Or(c.Encryption.OrDefault(), spec.Encryption)
-	_, err := cl.Session(client.SessionOptions{}).MakeBucket(ctx, name, spec)
+func Create(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
+	_, err := cl.Session(client.SessionOptions{}).MakeBucket(ctx, name, client.BucketSpec{BucketOptions: o, AdminsPublish: true})
 	if errors.Is(err, client.ErrBucketExists) {
-		return errExists(name)
+		return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: "the bucket already exists", Fix: "use another name, or change the bucket", Command: "foci bucket set"}
 	}
 	return err
 }
 
-// OmitDefaults clears the placement and the compression if they only repeat the cluster's defaults, so that the bucket
+// WithoutDefaults clears the placement and the compression if they only repeat the cluster's defaults, so that the bucket
 // needs no layout entry. Use it for input from a form that is prefilled with the defaults.
-func (c *Creation) OmitDefaults(l *layout.Snapshot, name string) {
-	plain, p := *c, l.NewPlacement()
-	plain.Groups, plain.Erasure, plain.Compression = nil, "", ""
-	sameGroups := len(c.Groups) == 0 || slices.Equal(slices.Sorted(slices.Values(c.Groups)), slices.Sorted(slices.Values(p.Groups)))
-	sameCompression := l.CompressionFor(layout.Compression(c.Compression)) == l.CompressionFor("")
-	hasOthers := c.Replicas != 0 || c.ErasureMinSize != 0 || c.Retention != nil || !c.Encryption.IsZero() || c.Lock != nil
-	if sameGroups && c.Erasure == p.Erasure() && sameCompression && !hasOthers {
-		*c = plain
+func WithoutDefaults(l *layout.Snapshot, o client.BucketOptions) client.BucketOptions {
+	p := l.NewPlacement()
+	sameGroups := len(o.Groups) == 0 || slices.Equal(slices.Sorted(slices.Values(o.Groups)), slices.Sorted(slices.Values(p.Groups)))
+	sameCompression := l.CompressionFor(layout.Compression(o.Compression)) == l.CompressionFor("")
+	hasOthers := o.Replicas != 0 || o.ErasureMinSize != 0 || o.Retention != nil || o.Encryption != nil || o.ObjectLock != nil
+	if sameGroups && o.Erasure == p.Erasure() && sameCompression && !hasOthers {
+		o.Groups, o.Erasure, o.Compression = nil, "", ""
 	}
-}
-
-func errExists(name string) error {
-	return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: "the bucket already exists", Fix: "use another name, or change the bucket", Command: "foci bucket set"}
+	return o
 }
 
 // Remove removes an empty bucket, and frees the parts of its open multipart uploads.

@@ -231,7 +231,6 @@ to five minutes out of date.
 
 // accessKeySwitch returns the command that disables a key, or the command that enables a key.
 func accessKeySwitch(a *command.App, disables bool) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "enable USER NAME",
 		Short: "Let a disabled key work again",
@@ -252,13 +251,9 @@ seconds, and work again after foci access-key enable. If the key has leaked, rem
 		}
 	}
 	c.Args = checkedArgs(cobra.ExactArgs(2), auth.CheckClientName, account.CheckKeyName)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return account.Users{Session: s}.SetKeyDisabled(c.Context(), args[0], args[1], disables)
-		})
-	}
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		return account.Users{Session: s}.SetKeyDisabled(c.Context(), args[0], args[1], disables)
+	})
 }
 
 func accessKeyRemove(a *command.App) *cobra.Command {

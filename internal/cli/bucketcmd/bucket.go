@@ -56,7 +56,6 @@ The command needs an administrator credential, and fails if the bucket already h
   foci bucket create backups --object-lock --default-retention compliance:30d`
 
 func bucketCreate(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var o client.BucketOptions
 	var groups []uint
 	var keep client.Retention
@@ -69,7 +68,18 @@ func bucketCreate(a *command.App) *cobra.Command {
 		Short: "Create a bucket with its own replicas, erasure code or history limit",
 		Long:  bucketCreateHelp,
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	locking.add(c)
+	coding.Add(c)
+	addMinSize(c, &o.ErasureMinSize)
+	AddCompressFlag(c, &o.Compression)
+	f := c.Flags()
+	f.UintSliceVar(&groups, "groups", nil, "groups that store the bucket, such as 1,2,3 (default: the layout's default groups)")
+	f.IntVar(&keep.Versions, "versions", 0, "number of earlier versions to keep for each object")
+	command.DurationVar(f, &keep.Age, "age", bucketadmin.DefaultAge, "minimum time to keep a version after it is replaced")
+	f.BoolVar(&wait, "wait", true, "wait until the bucket is usable; with --wait=false, return once creation has started")
+	f.BoolVar(&o.DryRun, "dry-run", false, "only check whether the bucket can be created")
+	encryption.add(c)
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		name, err := ParseName(args[0])
 		var errGroups error
 		o.Groups, errGroups = ParseGroups(groups)
@@ -88,7 +98,7 @@ func bucketCreate(a *command.App) *cobra.Command {
 		if !wait && !encryption.encrypt.IsZero() {
 			return command.Usagef("--encrypt cannot be combined with --wait=false: run foci bucket set --encrypt when the bucket is ready")
 		}
-		lock, err := locking.parseForCreate(c, wait)
+		o.ObjectLock, err = locking.parseForCreate(c, wait)
 		if err == nil && !o.DryRun {
 			err = coding.Confirm(c.Context(), a)
 		}
@@ -100,22 +110,9 @@ func bucketCreate(a *command.App) *cobra.Command {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 			defer cancel()
-			return createBucket(ctx, a, cl, name, &bucketadmin.Creation{BucketOptions: o, Encryption: encryption.encrypt.Encryption, Lock: lock})
+			return createBucket(ctx, a, cl, name, o)
 		})
-	}
-	locking.add(c)
-	coding.Add(c)
-	addMinSize(c, &o.ErasureMinSize)
-	AddCompressFlag(c, &o.Compression)
-	f := c.Flags()
-	f.UintSliceVar(&groups, "groups", nil, "groups that store the bucket, such as 1,2,3 (default: the layout's default groups)")
-	f.IntVar(&keep.Versions, "versions", 0, "number of earlier versions to keep for each object")
-	command.DurationVar(f, &keep.Age, "age", bucketadmin.DefaultAge, "minimum time to keep a version after it is replaced")
-	f.BoolVar(&wait, "wait", true, "wait until the bucket is usable; with --wait=false, return once creation has started")
-	f.BoolVar(&o.DryRun, "dry-run", false, "only check whether the bucket can be created")
-	encryption.add(c)
-	r.Add(a, c)
-	return c
+	})
 }
 
 // warnAboutGrants prints a warning that lists the existing grants for a bucket name. The bucket has already been
@@ -129,7 +126,7 @@ func warnAboutGrants(ctx context.Context, a *command.App, cl *client.Client, nam
 	}
 }
 
-func createBucket(ctx context.Context, a *command.App, cl *client.Client, name string, o *bucketadmin.Creation) error {
+func createBucket(ctx context.Context, a *command.App, cl *client.Client, name string, o client.BucketOptions) error {
 	defer a.Waiting("bucket " + name + " is being created: checking that its previous groups hold none of its objects")()
 	if err := bucketadmin.Create(ctx, cl, name, o); err != nil {
 		return err
@@ -137,9 +134,9 @@ func createBucket(ctx context.Context, a *command.App, cl *client.Client, name s
 	defer warnAboutGrants(ctx, a, cl, name)
 	b := cl.Bucket(name)
 	if o.DryRun {
-		b = bucketadmin.Preview(cl, name, &o.BucketOptions)
+		b = bucketadmin.Preview(cl, name, &o)
 	}
-	defer ExplainCompression(a, &client.Bucket{Name: name, Compression: b.Compression, Encryption: o.Encryption})
+	defer ExplainCompression(a, &client.Bucket{Name: name, Compression: b.Compression, Encryption: *cmp.Or(o.Encryption, &b.Encryption)})
 	defer ExplainPlacement(ctx, a, cl, &b)
 	return a.Print(b, func() error {
 		state := "created"
@@ -169,7 +166,6 @@ func ParseGroups(all []uint) ([]foci.Group, error) {
 }
 
 func bucketRemove(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var o client.BucketOptions
 	c := &cobra.Command{
 		Use:   "rm BUCKET",
@@ -185,24 +181,22 @@ This command needs an administrator credential, such as the admin.credential fil
 
   # Remove the empty bucket scratch
   foci bucket rm scratch`,
-		RunE: func(c *cobra.Command, args []string) error {
-			name, err := ParseName(args[0])
-			if err != nil {
-				return err
-			}
-			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-				ctx, cancel := context.WithTimeout(ctx, r.Timeout)
-				defer cancel()
-				o.Why = command.Invocation()
-				if err := bucketadmin.Remove(ctx, cl, name, o); err != nil {
-					return err
-				}
-				warnAboutGrants(ctx, a, cl, name)
-				return nil
-			})
-		},
 	}
 	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "only check whether the bucket can be removed")
-	r.Add(a, c)
-	return c
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		name, err := ParseName(args[0])
+		if err != nil {
+			return err
+		}
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+			defer cancel()
+			o.Why = command.Invocation()
+			if err := bucketadmin.Remove(ctx, cl, name, o); err != nil {
+				return err
+			}
+			warnAboutGrants(ctx, a, cl, name)
+			return nil
+		})
+	})
 }

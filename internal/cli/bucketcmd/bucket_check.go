@@ -33,24 +33,21 @@ quorum.
   foci bucket check media --reduced --json`
 
 func bucketCheck(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var o checkOptions
 	c := &cobra.Command{
 		Use:   "check BUCKET",
 		Short: "List the objects that have too few reachable shards",
 		Long:  bucketCheckHelp,
-		RunE: func(c *cobra.Command, args []string) (err error) {
-			if o.Bucket, err = ParseName(args[0]); err != nil {
-				return err
-			}
-			o.Timeout = r.Timeout
-			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return checkBucket(ctx, a, cl, &o) })
-		},
 	}
 	c.Flags().BoolVar(&o.reduced, "reduced", false, "also list the versions that have no quorum or reduced redundancy")
 	c.Flags().StringVar(&o.Prefix, "prefix", "", "check only the keys that start with this text")
-	r.Add(a, c)
-	return c
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) (err error) {
+		if o.Bucket, err = ParseName(args[0]); err != nil {
+			return err
+		}
+		o.Timeout = r.Timeout
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return checkBucket(ctx, a, cl, &o) })
+	})
 }
 
 type checkOptions struct {

@@ -39,7 +39,6 @@ var policyArg = checkedArgs(cobra.ExactArgs(1), account.CheckPolicyName)
 
 // policyStore returns the command foci policy add or foci policy set.
 func policyStore(a *command.App, replace bool) *cobra.Command {
-	var r command.Remote
 	action := declare.Create
 	c := &cobra.Command{
 		Use:   "add NAME FILE",
@@ -66,15 +65,13 @@ seconds, also to existing keys, temporary credentials and logins.
 			Args: c.Args,
 		}
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		text, err := a.ReadText(args[1], 2*iam.MaxIdentityPolicy) // Leave room for CRLF line ends. The parser enforces the real limit.
 		if err != nil {
 			return command.Usage(err)
 		}
-		return change.Request{In: declare.Policies, Action: action, Name: args[0], Settings: declare.Settings{"document": string(text)}}.Run(c, a, &r)
-	}
-	r.Add(a, c)
-	return c
+		return change.Request{In: declare.Policies, Action: action, Name: args[0], Settings: declare.Settings{"document": string(text)}}.Run(c, a, r)
+	})
 }
 
 // policyLine is the output of foci policy ls --json and show --json for one policy.

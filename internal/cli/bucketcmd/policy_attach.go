@@ -39,7 +39,6 @@ func describeRights(rights string, policies []string) string {
 
 // policyAttach returns the command foci policy attach or foci policy detach.
 func policyAttach(a *command.App, attach bool) *cobra.Command {
-	var r command.Remote
 	var user, group, role string
 	c := &cobra.Command{
 		Use:   "detach NAME",
@@ -65,7 +64,10 @@ seconds. Existing rights still apply, and the command warns if they are wider th
 			Args: c.Args,
 		}
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
+	c.Flags().Var(&singleName{&user}, "user", "name of the user")
+	c.Flags().Var(&singleName{&group}, "user-group", "name of the user group")
+	c.Flags().Var(&singleName{&role}, "role", "name of the role")
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		given := slices.DeleteFunc([]string{"user", "user-group", "role"}, func(flag string) bool { return !c.Flags().Changed(flag) })
 		if len(given) != 1 || user+group+role == "" {
 			return command.Usagef("give either --user or --role, or else --user-group")
@@ -73,13 +75,8 @@ seconds. Existing rights still apply, and the command warns if they are wider th
 		holders := map[string]declare.Collection{"user": declare.Users, "user-group": declare.UserGroups, "role": declare.Roles}
 		q := change.Request{In: holders[given[0]], Action: declare.Change, Name: user + group + role}
 		q.Settings = declare.Settings{"policies": listChange(args[0], attach)}
-		return q.Run(c, a, &r)
-	}
-	c.Flags().Var(&singleName{&user}, "user", "name of the user")
-	c.Flags().Var(&singleName{&group}, "user-group", "name of the user group")
-	c.Flags().Var(&singleName{&role}, "role", "name of the role")
-	r.Add(a, c)
-	return c
+		return q.Run(c, a, r)
+	})
 }
 
 // singleName is a string flag that refuses a second value. A plain flag would silently skip the first user or role.

@@ -124,13 +124,10 @@ func addUserFlags(c *cobra.Command, rightsHelp string) {
 // changeCommand completes a command that needs only its flags and the given settings to change the resource that its
 // argument names.
 func changeCommand(a *command.App, c *cobra.Command, q change.Request) *cobra.Command {
-	var r command.Remote
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		q.Name = args[0]
-		return q.Run(c, a, &r)
-	}
-	r.Add(a, c)
-	return c
+		return q.Run(c, a, r)
+	})
 }
 
 // userLine is the output of foci user ls --json for one user.

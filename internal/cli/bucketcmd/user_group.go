@@ -14,7 +14,7 @@ import (
 )
 
 func userGroupCommand(a *command.App) *cobra.Command {
-	c := &cobra.Command{
+	return command.Group(&cobra.Command{
 		Use:   "user-group",
 		Short: "Give identity policies to groups of S3 users",
 		Long: `A user group gives its identity policies to its members, and to their named keys and sessions. The
@@ -27,10 +27,8 @@ These commands need an administrator credential. For the groups of backends, see
   foci user-group add sales --policy sales-data
   # Make two users its members
   foci user-group join sales ann bob`,
-	}
-	c.AddCommand(userGroupAdd(a), userGroupSet(a), userGroupMembership(a, true), userGroupMembership(a, false),
+	}, userGroupAdd(a), userGroupSet(a), userGroupMembership(a, true), userGroupMembership(a, false),
 		userGroupSwitch(a, true), userGroupSwitch(a, false), userGroupList(a), userGroupRemove(a))
-	return c
 }
 
 var userGroupArg = checkedArgs(cobra.ExactArgs(1), account.CheckUserGroupName)
@@ -65,7 +63,6 @@ func userGroupSet(a *command.App) *cobra.Command {
 
 // userGroupMembership returns the command foci user-group join or foci user-group leave.
 func userGroupMembership(a *command.App, joins bool) *cobra.Command {
-	var r command.Remote
 	c := &cobra.Command{
 		Use:   "leave NAME USER...",
 		Short: "Take users out of a user group",
@@ -85,13 +82,9 @@ func userGroupMembership(a *command.App, joins bool) *cobra.Command {
 		}
 	}
 	c.Args = checkedArgs(cobra.MinimumNArgs(2), account.CheckUserGroupName)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return setMembership(c, a, s, args[0], args[1:], joins)
-		})
-	}
-	r.Add(a, c)
-	return c
+	return a.SessionCommand(c, func(c *cobra.Command, s *client.Session, args []string) error {
+		return setMembership(c, a, s, args[0], args[1:], joins)
+	})
 }
 
 // setMembership checks all users first, so that a misspelled name changes nothing.

@@ -46,13 +46,19 @@ type applyRequest struct {
 }
 
 func applyCommand(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var q applyRequest
 	c := &cobra.Command{
 		Use: "apply -f FILE", Short: "Make buckets, users and jobs match a declaration", Long: applyHelp,
 		Args: command.UsageArgs(cobra.NoArgs),
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
+	f := c.Flags()
+	f.VarP(&q.paths, "file", "f", "file or directory with the declaration, or - for standard input; repeatable")
+	f.BoolVar(&q.dryRun, "dry-run", false, "show the differences, and change nothing")
+	f.BoolVar(&q.check, "check", false, "like --dry-run, but exit with status 5 if there are differences")
+	f.BoolVar(&q.options.Prune, "prune", false, "remove unlisted resources except buckets, and reset the settings that were deleted from the declaration")
+	f.BoolVar(&q.options.AcceptRisks, "accept-risks", false, "permit changes that remove a setting, expire data, enable a disabled user or cannot be undone")
+	f.BoolVar(&q.yes, "yes", false, "skip the confirmation prompt")
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, _ []string) error {
 		d, err := readDeclaration(a, q.paths, q.options.Prune)
 		if err != nil {
 			return command.Usage(err)
@@ -64,16 +70,7 @@ func applyCommand(a *command.App) *cobra.Command {
 		}
 		q.options.Notify = func(message string) { a.Message("%s", command.EscapeText(message)) }
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return q.run(ctx, a, cl, d) })
-	}
-	f := c.Flags()
-	f.VarP(&q.paths, "file", "f", "file or directory with the declaration, or - for standard input; repeatable")
-	f.BoolVar(&q.dryRun, "dry-run", false, "show the differences, and change nothing")
-	f.BoolVar(&q.check, "check", false, "like --dry-run, but exit with status 5 if there are differences")
-	f.BoolVar(&q.options.Prune, "prune", false, "remove unlisted resources except buckets, and reset the settings that were deleted from the declaration")
-	f.BoolVar(&q.options.AcceptRisks, "accept-risks", false, "permit changes that remove a setting, expire data, enable a disabled user or cannot be undone")
-	f.BoolVar(&q.yes, "yes", false, "skip the confirmation prompt")
-	r.Add(a, c)
-	return c
+	})
 }
 
 func (q *applyRequest) run(ctx context.Context, a *command.App, cl *client.Client, d *declare.Declaration) error {
@@ -203,7 +200,6 @@ func changedLines(from, to string) (lines []string) {
 }
 
 func exportCommand(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	c := &cobra.Command{
 		Use: "export", Short: "Print buckets, users and jobs as a declaration",
 		Long: `Print the cluster's settings in the format of foci apply. A secret appears as a reference to a file in the
@@ -216,7 +212,7 @@ This command needs an administrator credential.
   # Save the present state
   foci export >cluster.yaml`,
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, _ []string) error {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			s, err := declare.Export(ctx, cl)
 			if err != nil {
@@ -238,7 +234,5 @@ This command needs an administrator credential.
 			}
 			return printLines(a, strings.Split(strings.TrimSuffix(text, "\n"), "\n"))
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }

@@ -184,42 +184,39 @@ A new repository is encrypted, so first save and confirm the recovery key; see f
   foci backups schedule add hourly dest://offsite/backups/docs --bucket docs --every 1h --keep-hourly 24 --keep-daily 30`
 
 func scheduleAdd(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var o scheduleFlags
 	c := &cobra.Command{
 		Use: "add NAME LOCATION", Short: "Start to make backups regularly", Long: scheduleAddHelp,
-		RunE: func(c *cobra.Command, args []string) error {
-			if _, err := backups.ParseRepository(args[1]); err != nil {
-				return command.Usage(err)
-			}
-			spec := backupplan.Spec{Repository: args[1], Plain: o.spec.Plain}
-			if !hasRetention(c) {
-				spec.Keep = backupplan.DefaultRetention
-			}
-			o.apply(c.Flags().Changed, &spec, &o.interval)
-			if err := cmp.Or(spec.Validate(), spec.CheckAt(o.interval)); err != nil {
-				return command.Usage(err)
-			}
-			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-				j, err := schedulesOf(cl).Add(ctx, args[0], o.interval, spec)
-				if err != nil {
-					return err
-				}
-				a.Message("a restore needs %s: keep copies outside the cluster", restoreNeeds(&j, spec.Plain))
-				if started, err := schedulesOf(cl).Status(ctx, j.Name); err == nil { // foci status reports the problem in any case.
-					if why := backupplan.ParseMemo(started.State.Memo).Unsafe; why != "" {
-						a.Message("%s", command.EscapeText(why))
-					}
-				}
-				s := job.StatusOf(j, job.State{}, time.Now())
-				return printSchedule(a, &s, describeSchedule)
-			})
-		},
 	}
 	o.add(c)
 	c.Flags().BoolVar(&o.spec.Plain, "plain", false, "do not encrypt a new repository; it then holds no keys, and the store's operator can read it")
-	r.Add(a, c)
-	return c
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		if _, err := backups.ParseRepository(args[1]); err != nil {
+			return command.Usage(err)
+		}
+		spec := backupplan.Spec{Repository: args[1], Plain: o.spec.Plain}
+		if !hasRetention(c) {
+			spec.Keep = backupplan.DefaultRetention
+		}
+		o.apply(c.Flags().Changed, &spec, &o.interval)
+		if err := cmp.Or(spec.Validate(), spec.CheckAt(o.interval)); err != nil {
+			return command.Usage(err)
+		}
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			j, err := schedulesOf(cl).Add(ctx, args[0], o.interval, spec)
+			if err != nil {
+				return err
+			}
+			a.Message("a restore needs %s: keep copies outside the cluster", restoreNeeds(&j, spec.Plain))
+			if started, err := schedulesOf(cl).Status(ctx, j.Name); err == nil { // foci status reports the problem in any case.
+				if why := backupplan.ParseMemo(started.State.Memo).Unsafe; why != "" {
+					a.Message("%s", command.EscapeText(why))
+				}
+			}
+			s := job.StatusOf(j, job.State{}, time.Now())
+			return printSchedule(a, &s, describeSchedule)
+		})
+	})
 }
 
 // restoreNeeds lists the secrets that are needed to restore a schedule's backups.
@@ -236,8 +233,7 @@ func restoreNeeds(j *job.Job, isPlain bool) string {
 
 // namedSchedule completes a command whose only argument is the name of a schedule.
 func namedSchedule(a *command.App, c *cobra.Command, do func(ctx context.Context, admin backups.Admin, name string) (job.Status, error), happened func(*backupplan.Report) string) *cobra.Command {
-	var r command.Remote
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			admin := schedulesOf(cl)
 			j, err := admin.Get(ctx, args[0])
@@ -254,9 +250,7 @@ func namedSchedule(a *command.App, c *cobra.Command, do func(ctx context.Context
 			}
 			return printSchedule(a, &s, happened)
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 func scheduleSet(a *command.App) *cobra.Command {

@@ -121,8 +121,7 @@ func printMaintenance(a *command.App, all []topology.Maintenance) (err error) {
 
 // healingChangeCommand turns c into a command that applies a change to the policy. The function change builds the change.
 func healingChangeCommand(a *command.App, c *cobra.Command, change func() (topology.HealingChange, error)) *cobra.Command {
-	var r command.Remote
-	c.RunE = func(c *cobra.Command, _ []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, _ []string) error {
 		q, err := change()
 		if err != nil {
 			return err
@@ -135,9 +134,7 @@ func healingChangeCommand(a *command.App, c *cobra.Command, change func() (topol
 			}
 			return a.Print(p, func() error { return printPolicy(a, p) })
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 func healingOn(a *command.App) *cobra.Command {

@@ -29,13 +29,12 @@ Changing the default needs an administrator credential.
   foci layout compression off`
 
 func layoutCompression(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	c := &cobra.Command{
 		Use:   "compression [SETTING]",
 		Short: "Show or set the compression of new buckets",
 		Long:  layoutCompressionHelp,
 	}
-	c.RunE = func(c *cobra.Command, args []string) (err error) {
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) (err error) {
 		var setting client.Compression
 		if len(args) > 0 {
 			if setting, err = client.ParseCompression(args[0]); err != nil {
@@ -55,9 +54,7 @@ func layoutCompression(a *command.App) *cobra.Command {
 				DefaultCompression client.Compression `json:"default_compression"`
 			}{now}, func() error { return printDefaultCompression(a, now) })
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 func printDefaultCompression(a *command.App, setting client.Compression) error {

@@ -37,13 +37,12 @@ Changing the default needs an administrator credential.
   foci layout erasure off`
 
 func layoutErasure(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var e bucketcmd.ErasureFlags
 	c := &cobra.Command{Use: "erasure [CODE]", Short: "Show or set the erasure code of new buckets", Long: layoutErasureHelp, Args: command.UsageArgs(cobra.MaximumNArgs(1))}
 	numbers := c.Flags().UintSlice("groups", nil, "one group for each shard, such as 1,2,3,4,5,6 (default: all groups if their number fits, or else the default groups)")
 	c.Flags().BoolVar(&e.Yes, "yes", false, "accept more default replicas, or the risk of a code with one parity shard, without a prompt")
 	dryRun := c.Flags().Bool("dry-run", false, "show the space and the tolerance of new buckets, and change nothing")
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		groups, err := bucketcmd.ParseGroups(*numbers)
 		switch {
 		case err != nil:
@@ -61,11 +60,9 @@ func layoutErasure(a *command.App) *cobra.Command {
 			if e.Code == "" {
 				return showDefaultErasure(a, bucketlayout.DefaultErasureOf(cl), peer.Of(cl).Layout().IsAutomatic(), false)
 			}
-			return setDefaultErasure(ctx, a, &r, cl, &e, groups, *dryRun)
+			return setDefaultErasure(ctx, a, r, cl, &e, groups, *dryRun)
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 func setDefaultErasure(ctx context.Context, a *command.App, r *command.Remote, cl *client.Client, e *bucketcmd.ErasureFlags, groups []foci.Group, dryRun bool) error {

@@ -35,33 +35,30 @@ cancel the change. The command needs an administrator credential.
   foci layout groups --cancel`
 
 func layoutGroups(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var q bucketcmd.GroupRequest
 	c := &cobra.Command{
 		Use:   "groups [GROUPS]",
 		Short: "Change the default groups, and with them the number of replicas",
 		Long:  layoutGroupsHelp,
-		RunE: func(c *cobra.Command, args []string) error {
-			switch {
-			case len(args) > 0 && q.Cancel:
-				return command.Usagef("--cancel takes no groups: the running change returns to its original groups")
-			case len(args) > 0:
-				if err := q.SetGroups(args[0]); err != nil {
-					return err
-				}
-			case q.Cancel:
-			case q.DryRun || q.Yes:
-				return command.Usagef("--dry-run and --yes need a list of groups, or --cancel")
-			default:
-				return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return showGroups(ctx, a, &r, cl, q.Wait) })
-			}
-			return q.Run(c.Context(), a, &r)
-		},
 	}
 	q.AddFlags(c)
 	c.Flags().BoolVar(&q.Cancel, "cancel", false, "make the running change return to its original groups")
-	r.Add(a, c)
-	return c
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		switch {
+		case len(args) > 0 && q.Cancel:
+			return command.Usagef("--cancel takes no groups: the running change returns to its original groups")
+		case len(args) > 0:
+			if err := q.SetGroups(args[0]); err != nil {
+				return err
+			}
+		case q.Cancel:
+		case q.DryRun || q.Yes:
+			return command.Usagef("--dry-run and --yes need a list of groups, or --cancel")
+		default:
+			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return showGroups(ctx, a, r, cl, q.Wait) })
+		}
+		return q.Run(c.Context(), a, r)
+	})
 }
 
 // showGroups prints the default groups with the running change and conversions, or waits for them.

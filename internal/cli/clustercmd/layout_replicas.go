@@ -25,28 +25,25 @@ failures than the users and settings. Changing the default needs an administrato
   foci layout replicas 5 --wait`
 
 func layoutReplicas(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var q bucketcmd.GroupRequest
 	c := &cobra.Command{
 		Use:   "replicas [NUMBER]",
 		Short: "Show or change the default number of replicas",
 		Long:  layoutReplicasHelp,
-		RunE: func(c *cobra.Command, args []string) error {
-			switch {
-			case len(args) > 0:
-				if err := q.Replicas.Set(args[0]); err != nil {
-					return command.Usagef("%.40q: %w", args[0], err)
-				}
-				return q.Run(c.Context(), a, &r)
-			case q.DryRun || q.Yes || q.Wait:
-				return command.Usagef("--dry-run, --yes and --wait need a number of replicas")
-			}
-			return r.WithClient(c.Context(), func(_ context.Context, cl *client.Client) error { return showReplicas(a, cl) })
-		},
 	}
 	q.AddFlags(c)
-	r.Add(a, c)
-	return c
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		switch {
+		case len(args) > 0:
+			if err := q.Replicas.Set(args[0]); err != nil {
+				return command.Usagef("%.40q: %w", args[0], err)
+			}
+			return q.Run(c.Context(), a, r)
+		case q.DryRun || q.Yes || q.Wait:
+			return command.Usagef("--dry-run, --yes and --wait need a number of replicas")
+		}
+		return r.WithClient(c.Context(), func(_ context.Context, cl *client.Client) error { return showReplicas(a, cl) })
+	})
 }
 
 func showReplicas(a *command.App, cl *client.Client) error {

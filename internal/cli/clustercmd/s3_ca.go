@@ -33,10 +33,10 @@ lost, use --replace, which needs an administrator credential. Every client then 
   foci s3-ca --replace`
 
 func s3CACommand(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var replaces bool
 	c := &cobra.Command{Use: "s3-ca", Short: "Print the certificate that S3 clients must trust", Long: s3CAHelp, Args: command.UsageArgs(cobra.NoArgs)}
-	c.RunE = func(c *cobra.Command, _ []string) error {
+	c.Flags().BoolVar(&replaces, "replace", false, "discard the authority, so that the nodes create another; all S3 clients then need the new file")
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, _ []string) error {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			authority := peer.Of(cl).Layout().Gateways.Authority
 			if authority == nil {
@@ -66,8 +66,5 @@ func s3CACommand(a *command.App) *cobra.Command {
 				return nil
 			})
 		})
-	}
-	c.Flags().BoolVar(&replaces, "replace", false, "discard the authority, so that the nodes create another; all S3 clients then need the new file")
-	r.Add(a, c)
-	return c
+	})
 }

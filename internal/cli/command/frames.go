@@ -51,7 +51,15 @@ func Group(c *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 
 // RemoteCommand gives c the connection flags and the function that it runs, and returns c.
 func (a *App) RemoteCommand(c *cobra.Command, run func(c *cobra.Command, r *Remote, args []string) error) *cobra.Command {
-	r := new(Remote)
+	return new(Remote).attach(a, c, run)
+}
+
+// LongCommand is like [App.RemoteCommand] for a command whose --timeout limits each operation instead of the whole command.
+func (a *App) LongCommand(c *cobra.Command, run func(c *cobra.Command, r *Remote, args []string) error) *cobra.Command {
+	return (&Remote{TimeoutPerOperation: true}).attach(a, c, run)
+}
+
+func (r *Remote) attach(a *App, c *cobra.Command, run func(*cobra.Command, *Remote, []string) error) *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error { return run(c, r, args) }
 	r.Add(a, c)
 	return c

@@ -57,7 +57,6 @@ This command needs an administrator credential.
   foci fs create records --encrypt`
 
 func fsCreate(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	c := &cobra.Command{Use: "create NAME", Short: "Create a file system", Long: fsCreateHelp, Args: command.UsageArgs(cobra.ExactArgs(1))}
 	o := volume.CreateOptions{UID: uint32(max(os.Getuid(), 0)), GID: uint32(max(os.Getgid(), 0))} // Both are -1 on Windows.
 	var quota settings.Size
@@ -71,7 +70,7 @@ func fsCreate(a *command.App) *cobra.Command {
 	f.Var(&quota, "quota", "maximum total size, such as 100GiB (default: no limit)")
 	command.DurationVar(f, &o.TTL, "lease-ttl", volume.DefaultTTL, "time without a heartbeat after which a mount counts as dead")
 	command.DurationVar(f, &o.Grace, "trash-grace", volume.DefaultGrace, "time for which deleted data stays readable on other hosts")
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		name, err := bucketcmd.ParseName(args[0])
 		if err := cmp.Or(err, coding.Parse(c)); err != nil {
 			return err
@@ -96,9 +95,7 @@ func fsCreate(a *command.App) *cobra.Command {
 			defer cancel()
 			return createFileSystem(ctx, a, cl, name, o)
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 func createFileSystem(ctx context.Context, a *command.App, cl *client.Client, name string, o volume.CreateOptions) error {

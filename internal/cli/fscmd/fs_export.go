@@ -42,13 +42,12 @@ This command needs an administrator credential.
   foci fs export add published home --uid 65534 --gid 65534`
 
 func exportAdd(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	c := &cobra.Command{Use: "add NAME FILESYSTEM", Short: "Export a file system as a read-only bucket", Long: exportAddHelp, Args: command.UsageArgs(cobra.ExactArgs(2))}
 	f := c.Flags()
 	dir := f.String("dir", "/", "path of the exported directory in the file system")
 	uid := f.Uint32("uid", 0, "numeric ID of the user whose permissions apply (required)")
 	gid := f.Uint32("gid", 0, "numeric ID of the group whose permissions apply (required)")
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		name, err := bucketcmd.ParseName(args[0])
 		if err != nil {
 			return err
@@ -67,9 +66,7 @@ func exportAdd(a *command.App) *cobra.Command {
 			defer cancel()
 			return addExport(ctx, a, cl, name, client.Export{FileSystem: fileSystem, Directory: path.Join("/", *dir), UID: *uid, GID: *gid})
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 func addExport(ctx context.Context, a *command.App, cl *client.Client, name string, e client.Export) error {

@@ -36,8 +36,7 @@ type alertsResult struct {
 
 // alertsAction completes a command whose argument is a destination. The format of the success message has one %s.
 func alertsAction(a *command.App, c *cobra.Command, success string, do func(alerts.Store, context.Context, string) error) *cobra.Command {
-	var r command.Remote
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		to := args[0]
 		if err := destination.CheckName(to); err != nil {
 			return command.Usage(err)
@@ -50,9 +49,7 @@ func alertsAction(a *command.App, c *cobra.Command, success string, do func(aler
 			}
 			return a.Print(alertsResult{to, alerts.JobName(to)}, func() error { return a.Line(success, to) })
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 // maxAlertsInterval limits the delay of a message, which is sent only after three checks.

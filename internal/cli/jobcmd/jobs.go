@@ -100,12 +100,9 @@ func formatLag(lag time.Duration) string {
 
 // namedJob completes a command whose only argument is the name of a job.
 func namedJob(a *command.App, c *cobra.Command, do func(ctx context.Context, jobs job.Store, name string) error) *cobra.Command {
-	var r command.Remote
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.RemoteCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return do(ctx, jobsOf(cl), args[0]) })
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 // jobDetail is the output of foci jobs show.

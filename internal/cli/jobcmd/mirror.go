@@ -115,39 +115,36 @@ the source's later writes, but the mirror never deletes it.
   foci mirror add home site-b --interval 5m`
 
 func mirrorAdd(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var o mirrorOptions
 	var name string
 	c := &cobra.Command{
 		Use: "add BUCKET DESTINATION[/BUCKET]", Short: "Start to mirror a bucket", Long: mirrorAddHelp,
-		RunE: func(c *cobra.Command, args []string) (err error) {
-			if c.Flags().Changed("prefix") && o.spec.Prefix == "" { // An unset shell variable must not select the whole bucket.
-				return command.Usagef("--prefix is empty: leave it out to mirror the whole bucket")
-			}
-			d := mirror.Definition{Bucket: strings.TrimSuffix(command.WithoutScheme(args[0]), "/"), Spec: o.spec}
-			if d.Destination, d.Spec.Bucket, err = parseMirrorTarget(args[1], d.Bucket); err != nil {
-				return command.Usage(err)
-			}
-			if d.Name = cmp.Or(name, d.Bucket); c.Flags().Changed("interval") {
-				d.Interval = max(o.interval, 1) // Zero would select the default.
-			}
-			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
-				j, notes, err := admin.Add(ctx, d)
-				for _, note := range notes {
-					a.Message("%s", note)
-				}
-				if err != nil {
-					return err
-				}
-				return printMirror(a, "added", &j)
-			})
-		},
 	}
 	c.Flags().StringVar(&name, "name", "", "name of the mirror (default: the name of the bucket)")
 	c.Flags().BoolVar(&o.spec.Adopt, "adopt", false, "accept a destination bucket that holds other data, and keep that data")
 	o.add(c.Flags())
-	r.Add(a, c)
-	return c
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) (err error) {
+		if c.Flags().Changed("prefix") && o.spec.Prefix == "" { // An unset shell variable must not select the whole bucket.
+			return command.Usagef("--prefix is empty: leave it out to mirror the whole bucket")
+		}
+		d := mirror.Definition{Bucket: strings.TrimSuffix(command.WithoutScheme(args[0]), "/"), Spec: o.spec}
+		if d.Destination, d.Spec.Bucket, err = parseMirrorTarget(args[1], d.Bucket); err != nil {
+			return command.Usage(err)
+		}
+		if d.Name = cmp.Or(name, d.Bucket); c.Flags().Changed("interval") {
+			d.Interval = max(o.interval, 1) // Zero would select the default.
+		}
+		return withMirrors(c, r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
+			j, notes, err := admin.Add(ctx, d)
+			for _, note := range notes {
+				a.Message("%s", note)
+			}
+			if err != nil {
+				return err
+			}
+			return printMirror(a, "added", &j)
+		})
+	})
 }
 
 // parseMirrorTarget parses DESTINATION[/BUCKET]. A colon can take the place of the slash.

@@ -33,34 +33,10 @@ The exit status is 1 if a key has failed, has a conflict or needs a review.
   foci mirror failback photos site-b`
 
 func mirrorFailback(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var o mirror.FailbackOptions
 	var confirm string
 	c := &cobra.Command{
 		Use: "failback NAME [DESTINATION[/BUCKET]]", Short: "Fetch the changes that were made at the destination", Long: mirrorFailbackHelp,
-		RunE: func(c *cobra.Command, args []string) (err error) {
-			if o.Parallel < 1 || o.Parallel > maxImportParallel {
-				return command.Usagef("--parallel %d: want 1 to %d", o.Parallel, maxImportParallel)
-			}
-			if len(args) == 2 {
-				if o.Destination, o.Bucket, err = parseMirrorTarget(args[1], args[0]); err != nil {
-					return command.Usage(err)
-				}
-			}
-			if c.Flags().Changed("confirm") {
-				if !o.Delete {
-					return command.Usagef("--confirm needs --delete")
-				}
-				ids, err := readConfirmed(confirm)
-				if err != nil {
-					return command.Usage(fmt.Errorf("--confirm %s: %w", confirm, err))
-				}
-				o.Confirmed = func(id string) bool { return ids[id] }
-			}
-			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
-				return failBack(ctx, a, admin, args[0], &o)
-			})
-		},
 	}
 	f := c.Flags()
 	f.BoolVarP(&o.DryRun, "dry-run", "n", false, "list the changes, and change nothing")
@@ -71,8 +47,29 @@ func mirrorFailback(a *command.App) *cobra.Command {
 	f.BoolVar(&o.OpaqueETags, "opaque-etags", false, "accept content that does not match its ETag, for an S3 store whose ETags are not MD5 sums")
 	f.StringVar(&o.Prefix, "prefix", "", "in a new cluster, fetch only the keys that begin with this text, and give the new mirror this prefix")
 	f.IntVar(&o.Parallel, "parallel", mirror.DefaultParallel, "number of keys to fetch concurrently")
-	r.Add(a, c)
-	return c
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) (err error) {
+		if o.Parallel < 1 || o.Parallel > maxImportParallel {
+			return command.Usagef("--parallel %d: want 1 to %d", o.Parallel, maxImportParallel)
+		}
+		if len(args) == 2 {
+			if o.Destination, o.Bucket, err = parseMirrorTarget(args[1], args[0]); err != nil {
+				return command.Usage(err)
+			}
+		}
+		if c.Flags().Changed("confirm") {
+			if !o.Delete {
+				return command.Usagef("--confirm needs --delete")
+			}
+			ids, err := readConfirmed(confirm)
+			if err != nil {
+				return command.Usage(fmt.Errorf("--confirm %s: %w", confirm, err))
+			}
+			o.Confirmed = func(id string) bool { return ids[id] }
+		}
+		return withMirrors(c, r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
+			return failBack(ctx, a, admin, args[0], &o)
+		})
+	})
 }
 
 // failbackResult is the last line of the output of foci mirror failback --json.
@@ -159,31 +156,28 @@ bucket. The command does not wait for the copies; use foci mirror wait.
 const overwriteUsage = "replace the changes that were made at the destination; with the mirror's option --delete, they are deleted permanently"
 
 func mirrorResync(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var overwrite bool
 	c := &cobra.Command{
 		Use: "resync NAME", Short: "Copy everything that the destination lacks", Long: mirrorResyncHelp,
-		RunE: func(c *cobra.Command, args []string) error {
-			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, jobs job.Store) error {
-				notes, err := admin.Resync(ctx, args[0], overwrite)
-				for _, note := range notes {
-					a.Message("%s", note)
-				}
-				if err != nil {
-					return err
-				}
-				s, err := jobs.Status(ctx, args[0])
-				if err != nil {
-					return err
-				}
-				if s.Health == job.Paused {
-					return printJob(a, &s, "will compare all keys when it is resumed")
-				}
-				return printJob(a, &s, "comparing all keys")
-			})
-		},
 	}
 	c.Flags().BoolVar(&overwrite, "overwrite", false, overwriteUsage)
-	r.Add(a, c)
-	return c
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		return withMirrors(c, r, func(ctx context.Context, admin mirror.Admin, jobs job.Store) error {
+			notes, err := admin.Resync(ctx, args[0], overwrite)
+			for _, note := range notes {
+				a.Message("%s", note)
+			}
+			if err != nil {
+				return err
+			}
+			s, err := jobs.Status(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			if s.Health == job.Paused {
+				return printJob(a, &s, "will compare all keys when it is resumed")
+			}
+			return printJob(a, &s, "comparing all keys")
+		})
+	})
 }

@@ -36,25 +36,22 @@ destination counts as missing.
   foci mirror verify photos --repair`
 
 func mirrorVerify(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var content, repair bool
 	c := &cobra.Command{
 		Use: "verify NAME", Short: "Compare a bucket with its mirror", Long: mirrorVerifyHelp,
-		RunE: func(c *cobra.Command, args []string) error {
-			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, jobs job.Store) error {
-				if repair {
-					if err := repairMirror(ctx, a, jobs, args[0]); err != nil {
-						return err
-					}
-				}
-				return verifyMirror(ctx, a, admin, args[0], content)
-			})
-		},
 	}
 	c.Flags().BoolVar(&content, "content", false, "also read the content on both sides and compare it")
 	c.Flags().BoolVar(&repair, "repair", false, "first make the mirror compare the whole bucket and copy what is missing")
-	r.Add(a, c)
-	return c
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
+		return withMirrors(c, r, func(ctx context.Context, admin mirror.Admin, jobs job.Store) error {
+			if repair {
+				if err := repairMirror(ctx, a, jobs, args[0]); err != nil {
+					return err
+				}
+			}
+			return verifyMirror(ctx, a, admin, args[0], content)
+		})
+	})
 }
 
 // repairMirror asks for a comparison, and waits until it has ended. It does not wait for the keys whose copies keep

@@ -45,7 +45,6 @@ type retentionChange struct {
 const noRetention = "none"
 
 func retentionCommand(a *command.App) *cobra.Command {
-	r := command.Remote{TimeoutPerOperation: true}
 	var change retentionChange
 	c := &cobra.Command{
 		Use:   "retention KEY",
@@ -58,7 +57,7 @@ func retentionCommand(a *command.App) *cobra.Command {
 	f.String("until", "", "`TIME` at which the retention ends; without --mode, the version keeps its mode")
 	f.StringVar(&change.hold, "legal-hold", "", "`STATE` of the legal hold: on or off")
 	f.BoolVar(&change.bypass, bucketcmd.BypassFlag, false, "allow a governance retention to be shortened, removed or given another mode")
-	c.RunE = func(c *cobra.Command, args []string) error {
+	return a.LongCommand(c, func(c *cobra.Command, r *command.Remote, args []string) error {
 		name, err := command.ParseName(args[0])
 		var id client.VersionID
 		if err == nil && f.Changed("version") {
@@ -67,12 +66,10 @@ func retentionCommand(a *command.App) *cobra.Command {
 		if err := cmp.Or(command.Usage(err), change.parse(c)); err != nil {
 			return err
 		}
-		return guardedSession(c.Context(), a, &r, name, change.actions(), func(s *client.Session) error {
+		return guardedSession(c.Context(), a, r, name, change.actions(), func(s *client.Session) error {
 			return runRetention(c.Context(), a, s.With(client.SessionOptions{BypassGovernance: change.bypass}), name, id, &change)
 		})
-	}
-	r.Add(a, c)
-	return c
+	})
 }
 
 // parse validates the flags and sets r.until.

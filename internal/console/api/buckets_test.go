@@ -26,7 +26,7 @@ func TestAReusedNameHasNoHiddenPast(t *testing.T) {
 		for name, create := range map[string]func(){
 			"docs": func() { r.create("buckets", `{"name":"docs"}`).want(201, "user ann, policy read") },
 			"logs": func() {
-				if err := bucketadmin.Create(t.Context(), cl, "logs", &bucketadmin.Creation{BucketOptions: client.BucketOptions{Erasure: client.ErasureOff}}); err != nil {
+				if err := bucketadmin.Create(t.Context(), cl, "logs", client.BucketOptions{Erasure: client.ErasureOff}); err != nil {
 					t.Fatal(err)
 				}
 			},

@@ -84,17 +84,17 @@ func (b *personBuckets) Stat(ctx context.Context, name string) (client.Bucket, e
 }
 
 // Create implements [console.Buckets]. Without the admin right, the bucket is the same as one from CreateBucket.
-func (b *personBuckets) Create(ctx context.Context, name string, c *bucketadmin.Creation) error {
+func (b *personBuckets) Create(ctx context.Context, name string, o client.BucketOptions) error {
 	if b.admin {
-		return b.native.Create(ctx, name, c)
+		return b.native.Create(ctx, name, o)
 	}
-	if !reflect.DeepEqual(c, &bucketadmin.Creation{BucketOptions: client.BucketOptions{Why: c.Why}}) {
+	if !reflect.DeepEqual(o, client.BucketOptions{Why: o.Why}) {
 		return foci.Errorf(foci.Denied, "choosing the placement or the settings of a new bucket needs the admin right")
 	}
 	if err := b.Authorize(ctx, "CreateBucket", name); err != nil {
 		return err
 	}
-	_, err := b.native.Session.MakeBucket(ctx, name, client.BucketSpec{Why: c.Why})
+	_, err := b.native.Session.MakeBucket(ctx, name, client.BucketSpec{Why: o.Why})
 	b.visit.catalog.ForgetBucket(name)
 	if errors.Is(err, client.ErrBucketExists) {
 		return foci.Errorf(foci.PreconditionFailed, "bucket %s already exists; choose another name", name)
