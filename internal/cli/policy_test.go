@@ -30,6 +30,7 @@ func TestPolicyCommands(t *testing.T) {
 		}{
 			{false, "policy add home bad.json", `line 3, column 3: .*"Sidd"`},
 			{false, "policy add backup home.json", "built-in"},
+			{false, "policy set backup home.json", "built-in"},
 			{false, "policy set home home.json", "no such policy"},
 			{false, "user add ann --policy home", "no such policy"},
 			{false, "user add ann --policy=", "--policy is empty"},

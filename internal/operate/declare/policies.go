@@ -49,6 +49,10 @@ func declaredPolicy(old, next document) document {
 
 func (policies) read(ctx context.Context, c *cluster, s selection) (map[string]policy, error) {
 	return readRecords(ctx, c, s, reserved.IdentityPolicies, account.CheckPolicyName, func(name string) (policy, error) {
+		if isBuiltIn(name) && c.direct != nil {
+			_, err := account.CheckPolicy(name, nil)
+			return policy{}, &FieldError{Err: err}
+		}
 		if isBuiltIn(name) {
 			return policy{}, foci.Errorf(foci.NotFound, "a built-in policy is not a resource")
 		}
