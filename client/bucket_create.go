@@ -199,6 +199,9 @@ func (k *creation) attempt(ctx context.Context) error {
 	}
 	isResumed := k.isMarked && left.isPending && bytes.Equal(left.claim, k.digest())
 	if isResumed && k.s.client.HasBucket(k.name) && !k.spec.DryRun && !k.spec.NoWait {
+		if err := k.s.client.AwaitBucket(ctx, k.name); err == nil && !k.isOwnEntry() {
+			return k.errExists()
+		}
 		k.marker, k.isShared = left.marker, k.isShared || left.marker != k.marker
 		return k.finish(ctx)
 	}
@@ -227,6 +230,16 @@ func (k *creation) attempt(ctx context.Context) error {
 		return nil
 	}
 	return k.finish(ctx)
+}
+
+// isOwnEntry reports whether the bucket's entry in the layout can come from the specification. A claim does not exclude
+// [Client.CreateBucket], or a first write and a change of settings, and those calls also make entries.
+func (k *creation) isOwnEntry() bool {
+	o, b := &k.spec.BucketOptions, k.s.client.Bucket(k.name)
+	lacks := o.ObjectLock != nil && b.ObjectLock == nil || o.Versioning != VersioningOff && o.Versioning != b.Versioning ||
+		o.Encryption != nil && *o.Encryption != b.Encryption || o.Retention != nil && b.Retention == nil ||
+		o.Erasure != "" && (o.Erasure == ErasureOff) != (b.Erasure == nil)
+	return !lacks && o.FileSystem == b.FileSystem
 }
 
 func (k *creation) layout() *layout.Snapshot { return k.s.client.layout.Load() }

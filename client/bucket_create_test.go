@@ -113,3 +113,16 @@ func TestConcurrentCreationsDoNotMix(t *testing.T) {
 		}
 	})
 }
+
+func TestResumedCreationRefusesAnotherEntry(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s, ctx := newCluster(t, 1).dial(client.SessionOptions{}), t.Context()
+		locked := client.BucketSpec{ObjectLock: &client.BucketLock{}}
+		checked(0, s.Client().CreateBucket(ctx, "vault", client.BucketOptions{}))(t)
+		checked(0, client.Claim(ctx, s, "vault", locked))(t)
+		if _, err := s.MakeBucket(ctx, "vault", locked); !errors.Is(err, client.ErrBucketExists) {
+			t.Errorf("the creation of a locked bucket gives %v, and the bucket is %+v", err, s.Client().Bucket("vault"))
+		}
+	})
+}

@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -24,6 +23,7 @@ type s3Records struct {
 	// isPending reports that the marker is the claim of an unfinished creation, and claim is then its content.
 	isPending bool
 	claim     []byte
+	meta      []byte // meta is the marker's metadata, which says who may publish.
 	// settings holds the record version of each setting in reserved.Settings, or zero if the bucket
 	// lacks that setting.
 	settings []foci.Version
@@ -96,7 +96,7 @@ func (r *s3Records) readMarker(ctx context.Context) error {
 	if foci.KindOf(err) == foci.NotFound {
 		return nil
 	}
-	r.marker, r.isPending = info.Version, info.Size > 0
+	r.marker, r.isPending, r.meta = info.Version, info.Size > 0, info.Meta
 	return err
 }
 
@@ -161,6 +161,9 @@ func (r *s3Records) ensureMarker(ctx context.Context) error {
 		}
 	}
 	o := PutOptions{IfAbsent: r.marker.IsZero(), IfVersion: r.marker}
+	if len(r.meta) > 0 {
+		o.Meta = Meta(r.meta)
+	}
 	made, err := r.s.Put(ctx, reserved.Name(reserved.Marker, r.bucket), strings.NewReader(""), 0, o)
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return r.errConcurrentChange()

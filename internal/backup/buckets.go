@@ -259,7 +259,7 @@ func (r *restoring) applySettings(ctx context.Context) error {
 			return err
 		}
 		s, has := r.m.Settings[name], r.peer.Layout().Buckets[name]
-		hasEncryption := s.Encryption == r.peer.Layout().EncryptionOf(name)
+		hasEncryption := r.hasSavedEncryption(name, name)
 		if s.Implicit && hasEncryption {
 			continue
 		}

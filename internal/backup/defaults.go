@@ -99,10 +99,26 @@ func (r *restoring) restoreDefaultEncryption(ctx context.Context) error {
 	return r.peer.SetBucket(ctx, &layout.BucketChange{Name: layout.DefaultBucket, Encryption: &d.Encryption}, restoreReason, nil)
 }
 
+// savedEncryption returns the master key that a bucket of the backup used for new objects, or "".
+func (r *restoring) savedEncryption(name string) string {
+	if s, isListed := r.m.Settings[name]; isListed || r.m.Defaults == nil {
+		return s.Encryption
+	}
+	return r.m.Defaults.Encryption // The bucket was removed while the backup ran.
+}
+
+// hasSavedEncryption reports whether a target needs no setting to get a saved bucket's encryption. The new cluster's
+// default does not replace a key that the bucket has chosen, because an administrator can turn that default off.
+func (r *restoring) hasSavedEncryption(name, target string) bool {
+	l, saved := r.peer.Layout(), r.savedEncryption(name)
+	wasChosen := saved != "" && (r.m.Defaults == nil || saved != r.m.Defaults.Encryption)
+	return saved == l.EncryptionOf(target) && (!wasChosen || l.Buckets[target].Encryption != "")
+}
+
 // exemptUnencrypted exempts the restored buckets without saved settings from the new cluster's default encryption. It runs
 // after the objects are loaded, because a backup does not list those buckets.
 func (r *restoring) exemptUnencrypted(ctx context.Context) error {
-	if r.peer.Layout().DefaultEncryption == "" {
+	if d := r.m.Defaults; r.peer.Layout().DefaultEncryption == "" || d != nil && d.Encryption != "" {
 		return nil
 	}
 	for b, err := range r.client.Session(client.SessionOptions{Timeout: r.Patience}).Buckets(ctx) {

@@ -106,8 +106,8 @@ func (p *partial) missingProtections() client.BucketSettings {
 			change.Versioning = client.VersioningSuspended
 		}
 	}
-	if has.Encryption == "" && s.Encryption != p.peer.Layout().EncryptionOf(p.ToBucket) {
-		change.Encryption = &client.Encryption{Key: s.Encryption}
+	if has.Encryption == "" && !p.hasSavedEncryption(p.Bucket, p.ToBucket) {
+		change.Encryption = &client.Encryption{Key: p.savedEncryption(p.Bucket)}
 	}
 	if l := s.ObjectLock; l.Enabled && !has.ObjectLock.Enabled && !p.NoLocks {
 		change.Versioning = client.VersioningEnabled

@@ -155,6 +155,20 @@ func TestMasterKeyEncryptsNewBuckets(t *testing.T) {
 	})
 }
 
+func TestRestoreKeepsABucketsOwnKey(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cfg := withMasterKey(t)
+		old := testserver.Start(t, cfg)
+		run(t, old, "", "master-key", "default", "--off")
+		run(t, old, "", "bucket", "create", "secrets", "--encrypt")
+		restored := testserver.Start(t, cfg)
+		restoreInto(t, old, restored)
+		run(t, restored, "", "master-key", "default", "--off")
+		wantEncryption(t, restored, map[string]string{"secrets": keyring.Default})
+	})
+}
+
 func TestRestoreKeepsBucketsUnencrypted(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

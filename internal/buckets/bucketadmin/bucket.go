@@ -40,6 +40,9 @@ func Groups(all []uint) (groups []foci.Group, err error) {
 // Create creates a bucket for an administrator; see [client.Session.MakeBucket]. It fails with Invalid if the bucket exists.
 func Create(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
 	_, err := cl.Session(client.SessionOptions{}).MakeBucket(ctx, name, client.BucketSpec{BucketOptions: o, AdminsPublish: true})
+	if e := cl.Bucket(name).Export; e != nil && errors.Is(err, client.ErrBucketExists) {
+		return foci.Errorf(foci.Invalid, "bucket %s: the bucket already exists, as an export of file system %s", name, e.FileSystem)
+	}
 	if errors.Is(err, client.ErrBucketExists) {
 		return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: "the bucket already exists", Fix: "use another name, or change the bucket", Command: "foci bucket set"}
 	}

@@ -199,7 +199,7 @@ func keyDefault(a *command.App) *cobra.Command {
 		Short: "Encrypt the buckets by default",
 		Long: `Encrypt the new objects of every bucket under the master key NAME, which defaults to "default". A bucket
 keeps a key of its own, and foci bucket set --no-encrypt exempts a bucket. Stored objects do not change.
-A cluster has this setting from the start if its first node was given a master key file.
+A cluster has this setting from the start if you gave its first node your own master key file.
 
   # Encrypt all buckets from now on
   foci master-key default

@@ -134,6 +134,11 @@ func (d *Destination) fail(kind foci.Kind, msg, fix string, commands ...string) 
 	return &foci.Error{Kind: kind, Where: "destination " + d.Name, Msg: msg, Fix: fix, Command: strings.Join(commands, " or ")}
 }
 
+// refuse returns the error for an invalid setting.
+func (d *Destination) refuse(field, msg, fix string) error {
+	return &foci.Error{Kind: foci.Invalid, Where: "destination " + d.Name, Field: field, Msg: msg, Fix: fix}
+}
+
 // CheckName fails with Invalid unless name can be the name of a destination. A name never contains a colon or a
 // slash, so it can be part of an ARN or be followed by a bucket.
 func CheckName(name string) error {
@@ -205,18 +210,18 @@ func isWord(text string) bool {
 // checkUnused refuses the settings that the destination would ignore.
 func (d *Destination) checkUnused() error {
 	for _, s := range []struct {
-		flag string
-		set  bool
-		kind Kind
+		field, name string
+		set         bool
+		kind        Kind
 	}{
-		{"--region", d.Region != "", S3},
-		{"--addressing", d.Addressing != "", S3},
-		{"--subject", d.Subject != "", NATS},
-		{"--cluster-name", d.Cluster != "", Foci},
-		{"--listed-only", d.Stay, Foci},
+		{"region", "a region", d.Region != "", S3},
+		{"addressing", "the addressing", d.Addressing != "", S3},
+		{"subject", "a subject", d.Subject != "", NATS},
+		{"cluster_name", "a cluster name", d.Cluster != "", Foci},
+		{"listed_only", "the restriction to the listed nodes", d.Stay, Foci},
 	} {
 		if s.set && d.Kind != s.kind {
-			return d.fail(foci.Invalid, fmt.Sprintf("%s applies only to the kind %s", s.flag, s.kind), "remove the setting")
+			return d.refuse(s.field, fmt.Sprintf("%s applies only to the kind %s", s.name, s.kind), "remove the setting")
 		}
 	}
 	return nil
@@ -251,9 +256,9 @@ func (d *Destination) checkCA() error {
 	}
 	switch {
 	case d.Kind == Foci:
-		return d.fail(foci.Invalid, "--ca does not apply to a Foci cluster, whose credential names its own authority", "remove the setting")
+		return d.refuse("ca", "a CA certificate does not apply to a Foci cluster, whose credential names its own authority", "remove the setting")
 	case withoutTLS(d.Address) || d.Kind == NATS && slices.ContainsFunc(d.Addresses(), withoutTLS):
-		return d.fail(foci.Invalid, "--ca has no effect, because the address does not use TLS", "use an address that starts with https:// or tls://")
+		return d.refuse("ca", "the CA certificate has no effect, because the address does not use TLS", "use an address that starts with https:// or tls://")
 	case len(d.CA) > MaxCA || !onlyCertificates([]byte(d.CA)):
 		return d.fail(foci.Invalid, fmt.Sprintf("the CA file must hold at most %d KiB of certificates in PEM format, and no private key", MaxCA>>10), "use the certificate of the authority that signed the server's certificate")
 	}

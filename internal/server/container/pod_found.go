@@ -58,6 +58,9 @@ func (p *Pod) found(ctx context.Context, secret *kubeapi.Secret, shared *cluster
 	if shared.layout, err = layout.Init(plan, rand.Reader); err != nil {
 		return nil, fatal{err}
 	}
+	if err := encryptByDefault(shared.layout, p.config.Encryption.MasterKeyFile, p.log); err != nil {
+		return nil, err
+	}
 	shared.layout.SpreadFirstKeepers(placesOf(shared.layout, shared.Founders))
 	key, err := auth.NewKey(rand.Reader)
 	if err != nil {

@@ -13,9 +13,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/server/hostenv"
+	"github.com/foci-store/foci/internal/server/kubeapi"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -123,6 +125,23 @@ func restartPod(t *testing.T, extra string, handler http.HandlerFunc) (p *Pod) {
 		t.Errorf("the key has changed: %v", err)
 	}
 	return p
+}
+
+func TestFoundingPodEncryptsByDefault(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := restartPod(t, "", func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, `{"metadata": {"name": "foci-keys", "resourceVersion": "1"}, "spec": {"replicas": 1}}`)
+		})
+		p.vol, p.registered = &volume{fs: vfs.OS(), dir: t.TempDir()}, true
+		p.config.Encryption.MasterKeyFile = writeFile(t, t.TempDir(), "master.key", string(keyring.NewFile(keyring.Default)))
+		own, err := p.planNode(1)
+		must(t, err)
+		founded, err := p.found(t.Context(), new(kubeapi.Secret), &cluster{Founders: map[string]founder{own.Name: {Node: own}}})
+		must(t, err)
+		if got := founded.layout.DefaultEncryption; got != keyring.Default {
+			t.Errorf("the new cluster has the default encryption %q", got)
+		}
+	})
 }
 
 func unavailable(w http.ResponseWriter, _ *http.Request) {

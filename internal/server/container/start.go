@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"log/slog"
 	"net"
 	"slices"
 	"strings"
@@ -103,7 +104,7 @@ func (s *starter) found(p *startup.Plan) error {
 	if err != nil {
 		return err
 	}
-	if err := s.encryptByDefault(l); err != nil {
+	if err := encryptByDefault(l, s.config.Encryption.MasterKeyFile, s.log); err != nil {
 		return err
 	}
 	key, err := auth.NewKey(rand.Reader)
@@ -113,8 +114,7 @@ func (s *starter) found(p *startup.Plan) error {
 
 // encryptByDefault makes the operator's master key, if there is one, the default of a new cluster. It prefers the key
 // [keyring.Default], and otherwise takes the first key of the file.
-func (s *starter) encryptByDefault(l *layout.Layout) error {
-	path := s.config.Encryption.MasterKeyFile
+func encryptByDefault(l *layout.Layout, path string, log *slog.Logger) error {
 	if path == "" {
 		return nil
 	}
@@ -125,7 +125,7 @@ func (s *starter) encryptByDefault(l *layout.Layout) error {
 	master := masters.List()[max(0, slices.IndexFunc(masters.List(), func(m keyring.Master) bool { return m.Name == keyring.Default }))]
 	key, err := masters.NewDataKey(master)
 	l.DataKeys, l.DefaultEncryption = []keyring.DataKey{key}, master.Name
-	s.log.Info("the new cluster encrypts its buckets by default; keep a copy of the master key file", "master_key", master.Name, "file", path)
+	log.Info("the new cluster encrypts its buckets by default; keep a copy of the master key file", "master_key", master.Name, "file", path)
 	return err
 }
 
