@@ -212,6 +212,9 @@ func (k *creation) attempt(ctx context.Context) error {
 	if !needsEntry && len(k.spec.Records) == 0 && !k.spec.DryRun {
 		return k.markOrdinary(ctx, left.marker)
 	}
+	if err := k.checkPlacement(ctx, left.marker); err != nil {
+		return err
+	}
 	work := ctx
 	if k.isMarked && !k.spec.DryRun {
 		var cancel context.CancelFunc
@@ -230,6 +233,17 @@ func (k *creation) attempt(ctx context.Context) error {
 		return nil
 	}
 	return k.finish(ctx)
+}
+
+// checkPlacement refuses an impossible placement before the first claim of a name. A discarded claim leaves a tombstone,
+// and a cluster with a tombstone is no longer empty enough for a restore.
+func (k *creation) checkPlacement(ctx context.Context, marker foci.Version) error {
+	if _, isListed := k.layout().Buckets[k.name]; isListed || !k.isMarked || k.spec.DryRun || !marker.IsZero() || !k.hasOptions() {
+		return nil
+	}
+	trial := *k
+	trial.spec.DryRun = true
+	return trial.place(ctx, ctx)
 }
 
 // isOwnEntry reports whether the bucket's entry in the layout can come from the specification. A claim does not exclude

@@ -209,11 +209,11 @@ func (f *bucketForm) change(b *client.Bucket) (s client.BucketSettings) {
 	case edited("period") && f.Get("period") != "":
 		f.refuse("period", invalidf("a period needs a retention mode; choose a mode, or clear the period"))
 	}
-	if s.ObjectLock != nil {
+	if s.ObjectLock != nil && !f.checked("lock") {
+		s.ObjectLock = nil
+		f.refuse("lock", bucketadmin.ErrNoLock)
+	} else if s.ObjectLock != nil {
 		s.Versioning = cmp.Or(s.Versioning, client.VersioningEnabled)
-		if !f.checked("lock") {
-			f.refuse("lock", bucketadmin.ErrNoLock)
-		}
 	}
 	if s.Versioning == b.Versioning {
 		s.Versioning = client.VersioningOff

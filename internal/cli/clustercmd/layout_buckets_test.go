@@ -85,7 +85,7 @@ func TestBucketsLeaveRoomInTheLayout(t *testing.T) {
 func (c *faultyCluster) putLate(bucket, key, content string) {
 	c.t.Helper()
 	s := client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{})
-	_, err := s.RegisterBucket(c.t.Context(), bucket)
+	_, err := s.Put(c.t.Context(), reserved.Name(reserved.Marker, bucket), strings.NewReader(""), 0, client.PutOptions{})
 	c.check(err)
 	c.put(bucket+"/"+key, content)
 	_, err = s.Remove(c.t.Context(), reserved.Name(reserved.Marker, bucket))
