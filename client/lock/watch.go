@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
