@@ -103,7 +103,7 @@ func (f *fixture) reserve(i int, target foci.Group) {
 	n.Backends = append(n.Backends, report.BackendReport{ID: f.Layout.Reservations()[0].ID})
 }
 
-const yes, needed, later, wait, never = "yes", "needed", "needed later", "wait", "never"
+const yes, needed, later, waits, never = "yes", "needed", "needed later", "wait", "never"
 
 var stopCases = map[string]struct {
 	groups     string // groups has the group of each node.
@@ -124,7 +124,7 @@ var stopCases = map[string]struct {
 	"other refills":   {"123", func(f *fixture) { f.refill(0) }, "2", needed, "n0 is being refilled"},
 	"own refill":      {"123", func(f *fixture) { f.refill(0) }, "0", yes, ""},
 	"quorum is lost":  {"123", func(f *fixture) { f.refill(0); f.down(1) }, "2", later, "n1 is down"},
-	"of no use":       {"123", func(f *fixture) { f.refill(0); f.down(1) }, "0", wait, ""},
+	"of no use":       {"123", func(f *fixture) { f.refill(0); f.down(1) }, "0", waits, ""},
 	"one full disk":   {"123", func(f *fixture) { f.backend(1).ReadOnly = "full" }, "0", needed, "n1 takes no writes"},
 	"writes stopped":  {"123", func(f *fixture) { f.backend(1).ReadOnly, f.backend(2).ReadOnly = "full", "full" }, "0", yes, ""},
 	"other lacks key": {"123", func(f *fixture) { f.loseKey(1) }, "0", needed, "n1 lacks a master key"},
@@ -171,7 +171,7 @@ var stopCases = map[string]struct {
 	"only a reservation works": {"123123", func(f *fixture) {
 		f.reserve(1, 1)
 		f.backend(1).NotReady, f.Keepers[0].Joined = "damaged", false
-	}, "1", wait, "n0 has not rejoined the keepers"},
+	}, "1", waits, "n0 has not rejoined the keepers"},
 	"two keepers": {"1123", nil, "01", yes, "the keepers lose their majority"},
 }
 
@@ -190,7 +190,7 @@ func TestCheckStop(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		names := map[[4]bool]string{{true}: yes, {false, true, true}: needed, {false, true, false, true}: later, {false, true}: wait, {}: never}
+		names := map[[4]bool]string{{true}: yes, {false, true, true}: needed, {false, true, false, true}: later, {false, true}: waits, {}: never}
 		got := names[[4]bool{v.CanStop, v.WaitingHelps, v.Needed, v.NeededLater && !v.Needed}]
 		if got != c.want || !strings.Contains(v.Why()+strings.Join(v.Warnings, ""), c.text) {
 			t.Errorf("%s: got %+v, want %s and %q", name, v, c.want, c.text)

@@ -17,7 +17,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/server/hostenv"
-	"github.com/foci-store/foci/internal/server/kubeapi"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -134,9 +133,12 @@ func TestFoundingPodEncryptsByDefault(t *testing.T) {
 		})
 		p.vol, p.registered = &volume{fs: vfs.OS(), dir: t.TempDir()}, true
 		p.config.Encryption.MasterKeyFile = writeFile(t, t.TempDir(), "master.key", string(keyring.NewFile(keyring.Default)))
+		p.config.Addresses = []settings.Address{{Addr: "127.0.0.1:1025:2"}}
 		own, err := p.planNode(1)
 		must(t, err)
-		founded, err := p.found(t.Context(), new(kubeapi.Secret), &cluster{Founders: map[string]founder{own.Name: {Node: own}}})
+		secret, err := p.api.OpenSecret(t.Context(), p.spec.Secret)
+		must(t, err)
+		founded, err := p.found(t.Context(), secret, &cluster{Founders: map[string]founder{own.Name: {Node: own}}})
 		must(t, err)
 		if got := founded.layout.DefaultEncryption; got != keyring.Default {
 			t.Errorf("the new cluster has the default encryption %q", got)
