@@ -5,13 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/upload"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // DefaultAge is the history age to use if only a number of versions is given. It gives reads of a
@@ -39,7 +43,11 @@ func Groups(all []uint) (groups []foci.Group, err error) {
 
 // Create creates a bucket for an administrator; see [client.Session.MakeBucket]. It fails with Invalid if the bucket exists.
 func Create(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
-	_, err := cl.Session(client.SessionOptions{}).MakeBucket(ctx, name, client.BucketSpec{BucketOptions: o, AdminsPublish: true})
+	s := cl.Session(client.SessionOptions{})
+	if mayPrecedeRestore(ctx, s, name, &o) {
+		return createWithoutMarker(ctx, s, name, o)
+	}
+	_, err := s.MakeBucket(ctx, name, client.BucketSpec{BucketOptions: o, AdminsPublish: true})
 	if e := cl.Bucket(name).Export; e != nil && errors.Is(err, client.ErrBucketExists) {
 		return foci.Errorf(foci.Invalid, "bucket %s: the bucket already exists, as an export of file system %s", name, e.FileSystem)
 	}
@@ -47,6 +55,35 @@ func Create(ctx context.Context, cl *client.Client, name string, o client.Bucket
 		return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: "the bucket already exists", Fix: "use another name, or change the bucket", Command: "foci bucket set"}
 	}
 	return err
+}
+
+// mayPrecedeRestore reports whether a new bucket may only choose the placement for the restore of a whole cluster. Such a
+// restore needs a cluster without markers, because the restored jobs and settings refer to the backup's markers.
+func mayPrecedeRestore(ctx context.Context, s *client.Session, name string, o *client.BucketOptions) bool {
+	l := peer.Of(s.Client()).Layout()
+	_, isListed := l.Buckets[name]
+	isPlaced := len(o.Groups) > 0 || o.Replicas != 0 || o.Erasure != ""
+	if !isPlaced || isListed || o.DryRun || o.ObjectLock != nil || rights.IsReserved(name) {
+		return false
+	}
+	markers, err := s.ListPage(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Marker, Limit: 1, Removed: true})
+	if err != nil || len(markers.Items) > 0 {
+		return false
+	}
+	keys, err := s.ListPage(ctx, name, client.ListOptions{Limit: 1, Removed: true})
+	return err == nil && len(keys.Items) == 0
+}
+
+// createWithoutMarker creates a bucket with one change of the layout, and then stores who may publish it.
+func createWithoutMarker(ctx context.Context, s *client.Session, name string, o client.BucketOptions) error {
+	if err := s.Client().CreateBucket(ctx, name, o); err != nil {
+		return err
+	}
+	who := strings.NewReader(reserved.AdminsPublish)
+	if _, err := s.Put(ctx, reserved.Name(reserved.Publishing, name), who, who.Size(), client.PutOptions{}); err != nil {
+		return fmt.Errorf("bucket %s was created, but its writers may still publish it; set its publishers to admins: %w", name, err)
+	}
+	return nil
 }
 
 // WithoutDefaults clears the placement and the compression if they only repeat the cluster's defaults, so that the bucket

@@ -40,6 +40,7 @@ func (c *Catalog) tidySetting(ctx context.Context, prefix, bucket string, v foci
 	found, err := c.session.BucketExists(ctx, bucket)
 	switch {
 	case err != nil:
+	case found && prefix == reserved.Publishing: // A marker would prevent a restore into the bucket.
 	case found:
 		_, err = c.session.Put(ctx, bucketRecord(bucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
 	default:

@@ -3,11 +3,14 @@ package bucketcmd
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 	"github.com/foci-store/foci/internal/cli/change"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/operate/declare"
@@ -74,7 +77,11 @@ func bucketSet(a *command.App) *cobra.Command {
 		q.Then = func(ctx context.Context, cl *client.Client) error {
 			return showSettings(ctx, a, cl, name, f.Changed("compress"), key != nil)
 		}
-		return q.Run(c, a, &r)
+		err = q.Run(c, a, &r)
+		if errors.Is(err, bucketadmin.ErrNoLock) {
+			return fmt.Errorf("%w; add --object-lock", err)
+		}
+		return err
 	}
 	move.extendBucketSet(c, a, &r)
 	addHistoryFlags(c, a, &r, &move)

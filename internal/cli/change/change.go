@@ -171,7 +171,7 @@ func inTermsOfFlags(c *cobra.Command, err error) error {
 	if len(flags) > 0 {
 		err = fmt.Errorf("%s: %w", strings.Join(flags, ", "), err)
 	}
-	if kind := foci.KindOf(err); isRefused && (kind == foci.Invalid || kind == foci.NotFound && len(flags) > 0) {
+	if kind := foci.KindOf(err); isRefused && !errors.Is(err, declare.ErrState) && (kind == foci.Invalid || kind == foci.NotFound && len(flags) > 0) {
 		return command.Usage(err)
 	}
 	return err

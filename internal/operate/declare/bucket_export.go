@@ -26,7 +26,7 @@ func (b *bucketChange) planExport(ctx context.Context) error {
 		return b.refuse("export", "an export cannot change: remove it with foci fs export rm, and declare it again")
 	}
 	if setting := b.settingOfObjects(); setting != "" {
-		return b.refuse(setting, "an export is read-only, and this export of a file system stores no objects: remove the setting")
+		return b.fail(setting, forbidden("an export is read-only, and this export of a file system stores no objects: remove the setting"))
 	}
 	if b.old.Export == nil {
 		if err := b.planNewExport(ctx); err != nil {

@@ -245,6 +245,8 @@ func (b *bucketChange) planVersioning(ctx context.Context) error {
 		return b.refuse("versioning", "versioning cannot be turned off again, only suspended")
 	case b.old.ObjectLock && !b.next.ObjectLock:
 		return b.refuse("object_lock", "object lock cannot be turned off; the default retention none stops locking new versions")
+	case b.old.ObjectLock && to != enabled:
+		return b.fail("versioning", forbidden("object lock needs versioning, so versioning must be enabled"))
 	case b.next.ObjectLock && to != enabled:
 		return b.refuse("versioning", "object lock needs versioning, so versioning must be enabled")
 	case from == off && to != off:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -18,6 +19,13 @@ import (
 	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 	"github.com/foci-store/foci/internal/identity/account"
 )
+
+// ErrState is the cause of a refusal of a valid setting that the resource's present state forbids.
+var ErrState = errors.New("the resource's state forbids the setting")
+
+func forbidden(msg string) error {
+	return &foci.Error{Kind: foci.Invalid, Msg: msg, Err: foci.Cause(ErrState)}
+}
 
 // FieldError reports an invalid field in a request.
 type FieldError struct {
