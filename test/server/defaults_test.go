@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +29,19 @@ import (
 
 func unwrapped(text string) string { return strings.Join(strings.Fields(text), " ") }
 
+// phraseWatcher records whether a command has printed a message with a phrase.
+type phraseWatcher struct {
+	phrase string
+	seen   atomic.Bool
+}
+
+func (w *phraseWatcher) Write(message []byte) (int, error) {
+	if strings.Contains(unwrapped(string(message)), w.phrase) {
+		w.seen.Store(true)
+	}
+	return len(message), nil
+}
+
 // A version gets a compliance retention after a conversion to fewer replicas has begun.
 func TestForbiddenConversionAsAdvised(t *testing.T) {
 	t.Parallel()
@@ -40,8 +54,9 @@ func TestForbiddenConversionAsAdvised(t *testing.T) {
 				content := docs.put("large", 400_000)
 				makeBucket(t, c.S3(0), "vault", minio.MakeBucketOptions{ObjectLocking: true})
 				ended := make(chan error, 1)
+				advised := &phraseWatcher{phrase: advice}
 				go func() {
-					_, err := tryRun(t, c, "", "redundancy", "2", "--yes")
+					_, err := runWatched(t, c, "", advised, "redundancy", "2", "--yes")
 					ended <- err
 				}()
 				testwait.True(t, time.Minute, "the conversion", func() bool {
@@ -63,9 +78,11 @@ func TestForbiddenConversionAsAdvised(t *testing.T) {
 				if out, _ := tryRun(t, c, "", "status"); !strings.Contains(unwrapped(out), "waiting for the end of a compliance retention") {
 					t.Errorf("foci status prints:\n%s", out)
 				}
+				// The first command polls, so it can learn of the obstacle after the other commands.
+				testwait.True(t, time.Minute, "the first command's advice", advised.seen.Load)
 				run(t, c, "", append(strings.Fields(advice)[1:], "--yes")...)
-				if err := testwait.Receive(t, time.Minute, "the first command", ended); err == nil || !strings.Contains(err.Error(), advice) {
-					t.Errorf("the first command has ended with %v, want the advice %q", err, advice)
+				if err := testwait.Receive(t, time.Minute, "the first command", ended); err == nil || !strings.Contains(err.Error(), "canceled") {
+					t.Errorf("the first command has ended with %v, want a cancellation", err)
 				}
 				run(t, c, "", "layout", "groups", "--wait")
 				l := c.Nodes[0].Layout()

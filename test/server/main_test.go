@@ -33,9 +33,14 @@ func run(t *testing.T, c *testserver.Cluster, stdin string, args ...string) stri
 
 // tryRun is like run for a command that may fail.
 func tryRun(t *testing.T, c *testserver.Cluster, stdin string, args ...string) (string, error) {
+	return runWatched(t, c, stdin, io.Discard, args...)
+}
+
+// runWatched is like tryRun, and passes the command's messages to a watcher while the command runs.
+func runWatched(t *testing.T, c *testserver.Cluster, stdin string, watcher io.Writer, args ...string) (string, error) {
 	var stdout, stderr bytes.Buffer
 	h := c.Host(0)
-	a := &command.App{Stdin: strings.NewReader(stdin), Stdout: &stdout, Stderr: &stderr, Network: h.Network, Env: h.Env}
+	a := &command.App{Stdin: strings.NewReader(stdin), Stdout: &stdout, Stderr: io.MultiWriter(&stderr, watcher), Network: h.Network, Env: h.Env}
 	if status := cli.Run(t.Context(), a, args); status != command.StatusDone {
 		return stdout.String(), fmt.Errorf("foci %q: status %d: %s%s", args, status, &stdout, &stderr)
 	}
