@@ -30,6 +30,15 @@ func mayRecover(r Replica) bool {
 	return !slices.Contains([]Kind{Corrupt, Denied, NotFound, Gone}, KindOf(r.Err))
 }
 
+// Except returns nil if err has the given kind, and otherwise returns err. For example, Except(err, NotFound) treats the
+// removal of a missing object as a success.
+func Except(err error, kind Kind) error {
+	if KindOf(err) == kind {
+		return nil
+	}
+	return err
+}
+
 // FieldOf returns the outermost [Error.Field] in err's tree, or "" if no single field is at fault.
 func FieldOf(err error) string {
 	for _, e := range errorsIn(err) {

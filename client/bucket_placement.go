@@ -69,7 +69,7 @@ func (k *creation) request(l *layout.Snapshot) *status.BucketRequest {
 func spellOutDefaults(l *layout.Snapshot, q *status.BucketRequest) {
 	switch d := l.DefaultErasure; {
 	case q.Replicas != 0, q.Erasure != "" && q.Erasure != ErasureOff:
-	case q.Erasure == "" && d != nil && (len(q.Groups) == 0 || sameGroups(q.Groups, d.Groups)):
+	case q.Erasure == "" && d != nil && (len(q.Groups) == 0 || layout.SameGroups(q.Groups, d.Groups)):
 		q.Erasure, q.Groups, q.AcceptLower = d.Code.String(), d.Groups, true
 	case len(q.Groups) > 0:
 		q.Erasure = ErasureOff
@@ -78,10 +78,6 @@ func spellOutDefaults(l *layout.Snapshot, q *status.BucketRequest) {
 	default:
 		q.Erasure, q.Groups = ErasureOff, l.TargetOf("").Groups
 	}
-}
-
-func sameGroups(a, b []foci.Group) bool {
-	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
 // nextConversion returns the next step from a name's present placement to the placement of a complete request, or nil if
@@ -93,9 +89,9 @@ func nextConversion(l *layout.Snapshot, q *status.BucketRequest) *status.GroupsR
 	case q.Replicas > 0:
 		fits = fits && len(now.Groups) == q.Replicas
 	case q.Replicas == layout.DefaultReplicas:
-		fits = fits && sameGroups(now.Groups, l.TargetOf("").Groups)
+		fits = fits && layout.SameGroups(now.Groups, l.TargetOf("").Groups)
 	case len(q.Groups) > 0:
-		fits = fits && sameGroups(now.Groups, q.Groups)
+		fits = fits && layout.SameGroups(now.Groups, q.Groups)
 	}
 	step := &status.GroupsRequest{Bucket: q.Name, AcceptLower: true, MinEpoch: l.Epoch}
 	switch {
@@ -138,7 +134,7 @@ func (k *creation) place(ctx, work context.Context) error {
 	}
 	q := k.request(l)
 	// If the groups stay the same, the keepers do not verify that the name is empty, so its code cannot simply be replaced.
-	keepsShards := l.Buckets[k.name].Erasure != nil && (len(q.Groups) == 0 || sameGroups(q.Groups, l.TargetOf(k.name).Groups))
+	keepsShards := l.Buckets[k.name].Erasure != nil && (len(q.Groups) == 0 || layout.SameGroups(q.Groups, l.TargetOf(k.name).Groups))
 	if !k.isTied && !keepsShards {
 		return k.commit(work, q)
 	}

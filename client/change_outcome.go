@@ -109,10 +109,7 @@ func (s *Session) nullOutcome(ctx context.Context, n foci.Name, c *versioning.Cu
 	if err == nil && !v.ID.Less(change.Version) {
 		o.Applied, o.Exists, o.Version = true, true, s.describeVersion(n.Key, v, v.ID == c.ID)
 	}
-	if foci.KindOf(err) == foci.NotFound {
-		return nil
-	}
-	return err
+	return foci.Except(err, foci.NotFound)
 }
 
 // versionOutcome fills in the outcome of a change to the version with the given ID.

@@ -209,10 +209,7 @@ func (l *lister) read(keys []string) error {
 		eg.Go(func() error {
 			found, err := l.s.find(ctx, foci.Name{Bucket: l.bucket, Key: key}, readNoContent, nil)
 			inline[i] = found.ReplicaState
-			if foci.KindOf(err) == foci.NotFound {
-				return nil
-			}
-			return err
+			return foci.Except(err, foci.NotFound)
 		})
 	}
 	if err := eg.Wait(); err != nil {

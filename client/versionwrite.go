@@ -203,10 +203,7 @@ func (s *Session) convert(ctx context.Context, n foci.Name) error {
 func (s *Session) convertContent(ctx context.Context, n foci.Name, keepMeta bool) error {
 	o, unchanged, err := s.openUnchanged(ctx, n)
 	if err != nil {
-		if foci.KindOf(err) == foci.NotFound {
-			return nil
-		}
-		return err
+		return foci.Except(err, foci.NotFound)
 	}
 	defer o.Close()
 	if o.found.ReplicaState.BaseOp.IsVersioned() {

@@ -31,10 +31,7 @@ func lockedBuckets(m *archive.Description) []string {
 }
 
 func ignoreNotFound(err error) error {
-	if foci.KindOf(err) == foci.NotFound {
-		return nil
-	}
-	return err
+	return foci.Except(err, foci.NotFound)
 }
 
 func verifyLocks(ctx context.Context, m *archive.Manifest, dir string, o *Options) error {

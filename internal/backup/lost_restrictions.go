@@ -53,12 +53,7 @@ func (l *lostSettings) add(u unit, n foci.Name) {
 // omitsSetting reports whether the original cluster may have lost a record of the reserved bucket before the backup.
 func (r *restoring) omitsSetting(key string) bool {
 	sel := Selection{Bucket: reserved.Bucket, Key: key}
-	for _, o := range r.m.Omissions {
-		if sel.describesLoss(o) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.m.Omissions, sel.describesLoss)
 }
 
 // mayHaveLost reports whether a record of the reserved bucket is missing, and damage can be the reason.

@@ -118,10 +118,7 @@ func (l *loader) deleteIfMissing(n foci.Name, id foci.Version) error {
 	_, err = runOn(l, n, func(cfg quorum.Config) *versioning.Machine[versioning.Version] {
 		return versioning.NewDelete(cfg, n, versioning.Selector{ID: id})
 	})
-	if foci.KindOf(err) == foci.NotFound {
-		return nil
-	}
-	return err
+	return foci.Except(err, foci.NotFound)
 }
 
 // runOn runs an operation on the versions of an object and returns its result.

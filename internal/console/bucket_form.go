@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -69,12 +70,7 @@ func exactSize(n int64) string {
 
 // differs reports whether two forms have different values for a setting.
 func (s *bucketSetting) differs(a, b url.Values) bool {
-	for _, f := range s.fields {
-		if a.Get(f) != b.Get(f) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.fields, func(f string) bool { return a.Get(f) != b.Get(f) })
 }
 
 // bucketForm is the state of a form of the bucket pages.

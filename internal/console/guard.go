@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 )
@@ -111,12 +112,7 @@ func (g *guard) hasSession(r *http.Request) bool {
 	if len(r.URL.Path) < len(want) || !equal(r.URL.Path[:len(want)], want) {
 		return false
 	}
-	for _, c := range r.CookiesNamed(sessionCookie) {
-		if equal(c.Value, g.session) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.CookiesNamed(sessionCookie), func(c *http.Cookie) bool { return equal(c.Value, g.session) })
 }
 
 // hasCSRFToken reports whether the request's header or the given form field has the CSRF token.

@@ -157,10 +157,8 @@ func (p *policy) checkReadable(ctx context.Context, ref objectRef) error {
 	if !p.viewer.personal {
 		return nil
 	}
-	if _, _, err := p.statVersion(ctx, ref); foci.KindOf(err) != foci.NotFound {
-		return err
-	}
-	return nil
+	_, _, err := p.statVersion(ctx, ref)
+	return foci.Except(err, foci.NotFound)
 }
 
 // open opens a version that the viewer may read. It fails for an SSE-C object, unless the options allow such objects.

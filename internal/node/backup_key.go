@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/serve"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -24,13 +25,5 @@ func (e *env) backupKey(in *mesh.Incoming, m *wire.BackupKey) {
 		return
 	}
 	key, err := e.keys.Masters().BackupKey(&d, m.Wrapped)
-	var reply []byte
-	if err == nil {
-		reply, err = json.Marshal(key)
-	}
-	if err != nil {
-		in.Fail(err)
-		return
-	}
-	in.Reply(nil, reply)
+	_ = status.Respond(in, key, err)
 }

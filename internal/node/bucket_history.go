@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"reflect"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -16,9 +15,6 @@ var errHistoryLimitFinished = errors.New("the change of the history limit has al
 
 // setHistoryLimit serves a request to change the history limit of a bucket.
 func (ls *layoutService) setHistoryLimit(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
-	if !reflect.DeepEqual(*q, status.ChangeRequest{HistoryLimit: q.HistoryLimit, Why: q.Why}) {
-		return nil, foci.Errorf(foci.Invalid, "a change of the history limit cannot be combined with other changes")
-	}
 	leave, err := ls.takeTurn(ctx)
 	if err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"reflect"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -50,12 +49,13 @@ func (ls *layoutService) setSettings(ctx context.Context, q *status.ChangeReques
 
 // setDefaultCompression serves a request to change the compression of new buckets.
 func (ls *layoutService) setDefaultCompression(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
-	if !reflect.DeepEqual(*q, status.ChangeRequest{DefaultCompression: q.DefaultCompression, Why: q.Why}) {
-		return nil, foci.Errorf(foci.Invalid, "a change of the default compression cannot be combined with other changes")
-	}
-	next, err := ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+	return epochOf(ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		return l.EditBuckets().SetDefaultCompression(q.DefaultCompression)
-	})
+	}))
+}
+
+// epochOf returns the response to a change that moves no data.
+func epochOf(next *layout.Layout, err error) (*status.Change, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -107,9 +107,6 @@ func (ls *layoutService) checkSweepers(ctx context.Context, next *layout.Layout,
 // setDefaultErasure serves a request to change the erasure code of new buckets.
 func (ls *layoutService) setDefaultErasure(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	d := q.DefaultErasure
-	if !reflect.DeepEqual(*q, status.ChangeRequest{DefaultErasure: d, Why: q.Why}) {
-		return nil, foci.Errorf(foci.Invalid, "a change of the default erasure code cannot be combined with other changes")
-	}
 	var code record.Code
 	if d.Code != layout.ErasureOff {
 		var err error
@@ -117,7 +114,7 @@ func (ls *layoutService) setDefaultErasure(ctx context.Context, q *status.Change
 			return nil, err
 		}
 	}
-	next, err := ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+	return epochOf(ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		p := layout.Placement{Code: code, Groups: d.Groups}
 		if present := l.TargetOf(layout.DefaultBucket); p.IsCoded() && len(p.Groups) == 0 && present.Code == code {
 			p.Groups = present.Groups // Other groups would separate the existing buckets from the new ones.
@@ -142,11 +139,7 @@ func (ls *layoutService) setDefaultErasure(ctx context.Context, q *status.Change
 			}
 		}
 		return next, groupcheck.AdmitCode("default erasure code", d.Code, d.AcceptLower)
-	})
-	if err != nil {
-		return nil, err
-	}
-	return &status.Change{Epoch: next.Epoch}, nil
+	}))
 }
 
 // resumeConversions continues the conversion of each bucket whose shards have been converted. The bucket then leaves

@@ -50,32 +50,18 @@ func checkMayChangeGateways(from *mesh.Identity, q *status.ChangeRequest) error 
 
 // setGateways serves the request of a member outside the layout to store the settings of the S3 gateways.
 func (ls *layoutService) setGateways(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
-	if !reflect.DeepEqual(*q, status.ChangeRequest{Gateways: q.Gateways, Why: q.Why}) {
-		return nil, foci.Errorf(foci.Invalid, "a change of the settings of the S3 gateways cannot be combined with other changes")
-	}
-	next, err := ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+	return epochOf(ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		if !reflect.DeepEqual(l.Gateways, q.Gateways.Was) && !reflect.DeepEqual(l.Gateways, q.Gateways.Next) {
 			return nil, foci.Errorf(foci.PreconditionFailed, "another node has changed the settings of the S3 gateways; try again")
 		}
 		return l.WithGateways(q.Gateways.Next)
-	})
-	if err != nil {
-		return nil, err
-	}
-	return &status.Change{Epoch: next.Epoch}, nil
+	}))
 }
 
 // dropS3Authority serves an administrator's request to discard the authority of the S3 gateways, which then create a
 // new authority.
 func (ls *layoutService) dropS3Authority(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
-	if !reflect.DeepEqual(*q, status.ChangeRequest{DropS3Authority: true, Why: q.Why}) {
-		return nil, foci.Errorf(foci.Invalid, "the replacement of the S3 authority cannot be combined with other changes")
-	}
-	next, err := ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+	return epochOf(ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		return l.WithGateways(layout.Gateways{Scheme: l.Gateways.Scheme})
-	})
-	if err != nil {
-		return nil, err
-	}
-	return &status.Change{Epoch: next.Epoch}, nil
+	}))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -22,9 +21,6 @@ var errGroupsUnchanged = errors.New("the layout already has the requested groups
 
 // changeGroups serves a request to start, repeat or cancel a change of groups.
 func (ls *layoutService) changeGroups(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
-	if !reflect.DeepEqual(*q, status.ChangeRequest{Groups: q.Groups, Why: q.Why}) {
-		return nil, foci.Errorf(foci.Invalid, "a change of groups cannot be combined with other changes")
-	}
 	var plan *report.GroupPlan
 	_, err := ls.changeWhenSettled(ctx, commit, q.Why, func(l *layout.Snapshot) (next *layout.Layout, err error) {
 		ls.awaitOpenBackends(ctx, l, q.Groups.Target)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -144,10 +143,7 @@ func diskStateOf(r *report.BackendReport, isBroken, isOutOfQuorum bool) status.D
 // changeHealing serves an administrator's request to change the policy of healing or a maintenance.
 func (ls *layoutService) changeHealing(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	policy, m := q.Healing, q.Maintenance
-	if policy != nil && m != nil || !reflect.DeepEqual(*q, status.ChangeRequest{Healing: policy, Maintenance: m, Why: q.Why}) {
-		return nil, foci.Errorf(foci.Invalid, "a change of healing or of a maintenance cannot be combined with other changes")
-	}
-	next, err := ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+	return epochOf(ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		switch ed := l.EditHealing(); {
 		case policy != nil:
 			return ed.SetPolicy(policy.Apply(l.HealingPolicy()))
@@ -156,9 +152,5 @@ func (ls *layoutService) changeHealing(ctx context.Context, q *status.ChangeRequ
 		default:
 			return ed.BeginMaintenance(m.Node, m.For)
 		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	return &status.Change{Epoch: next.Epoch}, nil
+	}))
 }

@@ -98,7 +98,7 @@ func (ls *layoutService) rotateKey(ctx context.Context, q *status.ChangeRequest,
 		return nil, err
 	}
 	defer leave()
-	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+	return epochOf(ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		check := keyCheck{ctx: ctx, ls: ls, layout: l}
 		keys, err := check.rotated(q.RotateKey)
 		if err != nil {
@@ -111,11 +111,7 @@ func (ls *layoutService) rotateKey(ctx context.Context, q *status.ChangeRequest,
 			}
 		}
 		return l.EditKeys().PutKeys(keys)
-	})
-	if err != nil {
-		return nil, err
-	}
-	return &status.Change{Epoch: next.Epoch}, nil
+	}))
 }
 
 // keyFailure is a failed attempt to create a data key.

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -131,15 +130,7 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 	if !m.Plan {
 		ls.auditChange(in, q, done, err)
 	}
-	var reply []byte
-	if err == nil {
-		reply, err = json.Marshal(done)
-	}
-	if err != nil {
-		in.Fail(err)
-		return
-	}
-	in.Reply(nil, reply)
+	_ = status.Respond(in, done, err)
 }
 
 // catchUp waits for the layout that a requester has seen. Without that layout, this node could refuse a change that
@@ -154,20 +145,18 @@ func (ls *layoutService) catchUp(seen foci.Epoch) {
 // applyRequest builds the layout that an administrator requested, and commits the layout if commit is
 // true.
 func (ls *layoutService) applyRequest(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
-	if err := ls.stuckError(); err != nil {
+	if err := cmp.Or(ls.stuckError(), q.CheckCombination()); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	switch b := q.Bucket; {
-	case q.Automatic != nil && !reflect.DeepEqual(*q, status.ChangeRequest{Automatic: q.Automatic, Conditional: q.Conditional, Why: q.Why}):
-		return nil, foci.Errorf(foci.Invalid, "a switch of the placement cannot be combined with other changes")
 	case q.Gateways != nil:
 		return ls.setGateways(ctx, q, commit)
 	case q.Revocations != nil:
 		return ls.changeRevocations(ctx, q, commit)
 	case q.Risks != nil:
-		return ls.changeRisks(ctx, q, commit)
+		return epochOf(ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) { return q.Risks.Apply(l.Layout) }))
 	case q.Healing != nil, q.Maintenance != nil:
 		return ls.changeHealing(ctx, q, commit)
 	case q.Groups != nil:

@@ -1,9 +1,9 @@
 package node
 
 import (
-	"encoding/json"
 	"time"
 
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -15,13 +15,5 @@ func (e *env) openSecret(in *mesh.Incoming, m *wire.OpenSecret) {
 	entry := in.AuditEntry("destination.open")
 	entry.Detail = map[string]string{"name": m.Destination}
 	e.cfg.Audit.Change(entry, err)
-	var reply []byte
-	if err == nil {
-		reply, err = json.Marshal(secret)
-	}
-	if err != nil {
-		in.Fail(err)
-		return
-	}
-	in.Reply(nil, reply)
+	_ = status.Respond(in, secret, err)
 }

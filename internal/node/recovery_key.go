@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/recoverykey"
 	"github.com/foci-store/foci/internal/cluster/serve"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -20,15 +21,7 @@ import (
 // recoveryKey serves an administrator's request about the recovery key or the key of a repository.
 func (ls *layoutService) recoveryKey(in *mesh.Incoming, m *wire.RecoveryKey) {
 	response, err := ls.answerRecovery(in, m)
-	var reply []byte
-	if err == nil {
-		reply, err = json.Marshal(response)
-	}
-	if err != nil {
-		in.Fail(err)
-		return
-	}
-	in.Reply(nil, reply)
+	_ = status.Respond(in, response, err)
 }
 
 func (ls *layoutService) answerRecovery(in *mesh.Incoming, m *wire.RecoveryKey) (r recoverykey.Response, err error) {

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"maps"
-	"reflect"
 	"slices"
 	"time"
 
@@ -42,18 +41,14 @@ func (n *Node) Revocations() []string { return n.cfg.Auth.Certificates().Revoked
 // changeRevocations serves an administrator's request to add or lift revocations.
 func (ls *layoutService) changeRevocations(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	r := q.Revocations
-	if !reflect.DeepEqual(*q, status.ChangeRequest{Revocations: r, Why: q.Why}) || len(r.Lift) > 0 && (len(r.Add) > 0 || r.File != "") {
-		return nil, foci.Errorf(foci.Invalid, "a change of the revocations cannot be combined with other changes")
+	if len(r.Lift) > 0 && (len(r.Add) > 0 || r.File != "") {
+		return nil, foci.Errorf(foci.Invalid, "lifting a revocation cannot be combined with adding one")
 	}
 	change := ls.revoke
 	if len(r.Lift) > 0 {
 		change = ls.lift
 	}
-	next, err := ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) { return change(l.Layout, r) })
-	if err != nil {
-		return nil, err
-	}
-	return &status.Change{Epoch: next.Epoch}, nil
+	return epochOf(ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) { return change(l.Layout, r) }))
 }
 
 func (ls *layoutService) revoke(l *layout.Layout, r *status.RevocationRequest) (*layout.Layout, error) {

@@ -7,11 +7,7 @@ type Lookup struct{ reader *reader }
 
 // Lookup returns random access to the catalog's objects. unwrap is as in [archive.Reader].
 func (c *Catalog) Lookup(unwrap archive.UnwrapFunc) Lookup {
-	r := &reader{c, make([]archive.Unpacker, len(c.packs))}
-	for i := range c.packs {
-		r.unpackers[i].Keys, r.unpackers[i].Unwrap = c.packs[i].keys, unwrap
-	}
-	return Lookup{r}
+	return Lookup{c.newReader(unwrap)}
 }
 
 // Object returns the object with a key, or nil if the catalog has no records for that key.

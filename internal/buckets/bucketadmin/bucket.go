@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -90,7 +89,7 @@ func createWithoutMarker(ctx context.Context, s *client.Session, name string, o 
 // needs no layout entry. Use it for input from a form that is prefilled with the defaults.
 func WithoutDefaults(l *layout.Snapshot, o client.BucketOptions) client.BucketOptions {
 	p := l.NewPlacement()
-	sameGroups := len(o.Groups) == 0 || slices.Equal(slices.Sorted(slices.Values(o.Groups)), slices.Sorted(slices.Values(p.Groups)))
+	sameGroups := len(o.Groups) == 0 || layout.SameGroups(o.Groups, p.Groups)
 	sameCompression := l.CompressionFor(layout.Compression(o.Compression)) == l.CompressionFor("")
 	hasOthers := o.Replicas != 0 || o.ErasureMinSize != 0 || o.Retention != nil || o.Encryption != nil || o.ObjectLock != nil
 	if sameGroups && o.Erasure == p.Erasure() && sameCompression && !hasOthers {

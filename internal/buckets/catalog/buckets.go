@@ -88,10 +88,7 @@ func (c *Catalog) pinBucket(ctx context.Context, bucket string) error {
 		}
 	}
 	_, err := c.session.Put(ctx, bucketRecord(bucket), strings.NewReader(""), 0, o)
-	if foci.KindOf(err) == foci.PreconditionFailed {
-		return nil
-	}
-	return err
+	return foci.Except(err, foci.PreconditionFailed)
 }
 
 // ForgetBucket drops the cached state of a bucket.

@@ -47,8 +47,5 @@ func (c *Catalog) tidySetting(ctx context.Context, prefix, bucket string, v foci
 		_, err = c.session.RemoveIf(ctx, reserved.Name(prefix, bucket), client.Condition{IfVersion: v})
 		c.settings.Forget(prefix + bucket)
 	}
-	if foci.KindOf(err) == foci.PreconditionFailed { // another server or client was first
-		return nil
-	}
-	return err
+	return foci.Except(err, foci.PreconditionFailed) // another server or client was first
 }

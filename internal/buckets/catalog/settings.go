@@ -120,10 +120,7 @@ func (c *Catalog) Remove(ctx context.Context, bucket string, d *Document) error 
 	n := d.record(bucket)
 	defer c.settings.Forget(d.Prefix + bucket)
 	if _, err := c.session.Stat(ctx, n); err != nil {
-		if foci.KindOf(err) == foci.NotFound {
-			return nil
-		}
-		return err
+		return foci.Except(err, foci.NotFound)
 	}
 	_, err := c.session.Remove(ctx, n)
 	return err

@@ -124,10 +124,7 @@ func (b *Bucket) removeCurrent(ctx context.Context, r rule, info *client.Info) e
 		return err
 	}
 	_, err := remove(peer.WithWriter(ctx, foci.Writer{Name: "lifecycle", Via: foci.ViaNode}))
-	if foci.KindOf(err) == foci.PreconditionFailed {
-		return nil
-	}
-	return err
+	return foci.Except(err, foci.PreconditionFailed)
 }
 
 // abortUploads applies AbortIncompleteMultipartUpload. A rule with this action filters only by prefix.

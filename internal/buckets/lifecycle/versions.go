@@ -152,8 +152,5 @@ func (b *Bucket) locked(ctx context.Context, n foci.Name, id client.VersionID) (
 }
 
 func ignoreNotFound(err error) error {
-	if foci.KindOf(err) == foci.NotFound {
-		return nil
-	}
-	return err
+	return foci.Except(err, foci.NotFound)
 }

@@ -93,9 +93,6 @@ func Split(text string) (key, id string, ok bool) {
 	return key, id, true
 }
 
-// Clipped reports whether the object's key is truncated in the record's name.
-func Clipped(record foci.Name) bool { return strings.Contains(record.Key, end+clipped) }
-
 // From returns the listing prefix that selects the records of the given kind for the objects whose
 // keys begin with prefix.
 func From(kind, bucket, prefix string) string {

@@ -66,10 +66,8 @@ func setHistory(ctx context.Context, a *command.App, h bucketlayout.HistoryChang
 		switch p, err := send(bucketlayout.HistoryChange{Versions: h.Versions, Age: h.Age, DryRun: true}); {
 		case err != nil:
 			return err
-		case p.Deletes && !a.Interactive():
-			return command.Usagef("%s; pass --yes to confirm", deletionText(p))
 		case p.Deletes:
-			if err := a.Confirm(ctx, deletionText(p)); err != nil {
+			if err := a.Consent(ctx, false, deletionText(p)); err != nil {
 				return err
 			}
 			h.AcceptDeletion = true

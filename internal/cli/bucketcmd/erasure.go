@@ -47,13 +47,10 @@ func CheckErasure(text string) error {
 // Confirm asks the user to accept the risk of a code with one parity shard. It returns nil for any other code.
 func (e *ErasureFlags) Confirm(ctx context.Context, a *command.App) error {
 	risk := riskOf(e.Code)
-	switch {
-	case risk == "" || e.Yes:
+	if risk == "" || e.Yes {
 		return nil
-	case !a.Interactive():
-		return command.Usagef("%s; pass --yes to confirm", risk)
 	}
-	return a.Confirm(ctx, risk)
+	return a.Consent(ctx, false, risk)
 }
 
 // riskOf explains the risk of a code with one parity shard, or returns "".

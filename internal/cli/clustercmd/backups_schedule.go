@@ -3,6 +3,7 @@ package clustercmd
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -91,12 +92,7 @@ func addRetentionFlags(f *pflag.FlagSet, r *schedule.Retention) {
 var retentionFlags = [...]string{"keep-last", "keep-hourly", "keep-daily", "keep-weekly", "keep-monthly"}
 
 func hasRetention(c *cobra.Command) bool {
-	for _, name := range retentionFlags {
-		if c.Flags().Changed(name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(retentionFlags[:], c.Flags().Changed)
 }
 
 // scheduleFlags are the flags that both add and set have.

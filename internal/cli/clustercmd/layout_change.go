@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/doctor"
@@ -205,10 +206,7 @@ func awaitMoves(ctx context.Context, a *command.App, cl *client.Client, s *chang
 				a.Message("the move resumes when enough backends respond; if they are lost, interrupt this command and run foci doctor")
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pollInterval):
-		}
+		wait.For(ctx, pollInterval)
 	}
 }
 

@@ -178,14 +178,7 @@ func confirmGrowth(ctx context.Context, a *command.App, notice string, before, a
 	if warning := topology.GrowthWarning(before, after); warning != "" {
 		notice += "; " + warning
 	}
-	switch {
-	case isConfirmed:
-		a.Message("%s", notice)
-		return nil
-	case !a.Interactive():
-		return command.Usagef("%s; pass --yes to confirm", notice)
-	}
-	return a.Confirm(ctx, notice)
+	return a.Consent(ctx, isConfirmed, notice)
 }
 
 // showDefaultErasure prints the default code in the form that --json selects.

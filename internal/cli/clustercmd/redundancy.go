@@ -211,7 +211,7 @@ func (c *redundancyChange) run(ctx context.Context, s *redundancyFacts) error {
 	} else if c.isDryRun {
 		return c.report(effect)
 	}
-	if err := c.confirm(ctx, effect); err != nil {
+	if err := c.a.Consent(ctx, c.isConfirmed, effect); err != nil {
 		return err
 	}
 	if err := c.convert(ctx); err != nil {
@@ -233,7 +233,7 @@ func (c *redundancyChange) spread(ctx context.Context, s *redundancyFacts) error
 	case c.isDryRun:
 		return c.report(effect)
 	}
-	if err := c.confirm(ctx, effect); err != nil {
+	if err := c.a.Consent(ctx, c.isConfirmed, effect); err != nil {
 		return err
 	}
 	if err := c.setReplicas(ctx, c.layout().Automatic.Replicas, true); err != nil {

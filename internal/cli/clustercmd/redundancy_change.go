@@ -90,17 +90,6 @@ func (c *redundancyChange) checkLocks(ctx context.Context, buckets []client.Buck
 	return nil
 }
 
-func (c *redundancyChange) confirm(ctx context.Context, effect string) error {
-	switch {
-	case c.isConfirmed:
-		c.a.Message("%s", effect)
-		return nil
-	case !c.a.Interactive():
-		return command.Usagef("%s; pass --yes to confirm", effect)
-	}
-	return c.a.Confirm(ctx, effect)
-}
-
 // convert changes the defaults and the buckets. It raises the number of replicas only after the conversions, because
 // the conversions need the free space.
 //

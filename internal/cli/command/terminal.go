@@ -168,6 +168,19 @@ func (a *App) Confirm(ctx context.Context, warning string) error {
 	return foci.Errorf(foci.Canceled, "nothing was changed")
 }
 
+// Consent makes sure that the user accepts an effect. If yes is set, Consent only prints the effect. Otherwise it asks on
+// the terminal, and without a terminal it fails with a usage error.
+func (a *App) Consent(ctx context.Context, yes bool, effect string) error {
+	switch {
+	case yes:
+		a.Message("%s", effect)
+		return nil
+	case !a.Interactive():
+		return Usagef("%s; pass --yes to confirm", effect)
+	}
+	return a.Confirm(ctx, effect)
+}
+
 // Ask prompts on the terminal, and returns the answer in lowercase. The answer is empty if ctx ends first.
 func (a *App) Ask(ctx context.Context, question string) string {
 	a.Message("%s", question)
@@ -208,6 +221,15 @@ func (a *App) List(rows [][]string, v any, row []string) [][]string {
 		return nil
 	}
 	return append(rows, row)
+}
+
+// Listing is like [App.Table], but prints a message instead of a table without rows.
+func (a *App) Listing(header string, rows [][]string, ifEmpty string) error {
+	if len(rows) == 0 && !a.JSON {
+		a.Message("%s", ifEmpty)
+		return nil
+	}
+	return a.Table(header, rows)
 }
 
 // prompt writes the program's own text to standard error, without a prefix or a line end.

@@ -124,13 +124,6 @@ and WAITING counts the undelivered messages.
 			a.PrintItem(s)
 			rows = append(rows, []string{s.Destination, s.Interval.String(), string(s.State), strconv.Itoa(s.Open), strconv.Itoa(s.Waiting), s.Reason})
 		}
-		switch {
-		case a.JSON:
-			return nil
-		case len(rows) == 0:
-			a.Message("no alerts are sent; start them with foci alerts add")
-			return nil
-		}
-		return a.Table("DESTINATION INTERVAL STATE OPEN WAITING REASON", rows)
+		return a.Listing("DESTINATION INTERVAL STATE OPEN WAITING REASON", rows, "no alerts are sent; start them with foci alerts add")
 	})
 }

@@ -75,14 +75,7 @@ func jobList(a *command.App, c *cobra.Command, kinds []job.Kind) *cobra.Command 
 			}
 			rows = a.List(rows, s, jobRow(s))
 		}
-		switch {
-		case a.JSON:
-			return nil
-		case len(rows) == 0:
-			a.Message("there are no jobs to list")
-			return nil
-		}
-		return a.Table("NAME ~KIND ~SOURCE ~DESTINATION STATE LAG ~PENDING FAILING ~NODE", rows)
+		return a.Listing("NAME ~KIND ~SOURCE ~DESTINATION STATE LAG ~PENDING FAILING ~NODE", rows, "there are no jobs to list")
 	})
 }
 

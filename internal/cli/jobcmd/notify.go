@@ -174,14 +174,7 @@ func printRules(a *command.App, rows []ruleRow) error {
 		events := strings.NewReplacer(notification.AllCreated, "put", notification.AllRemoved, "delete").Replace(strings.Join(r.Events, ","))
 		cells = append(cells, []string{r.Bucket, r.ID, r.Destination, events, cmp.Or(r.Prefix, "-"), cmp.Or(r.Suffix, "-"), string(r.State)})
 	}
-	switch {
-	case a.JSON:
-		return nil
-	case len(rows) == 0:
-		a.Message("there are no notification rules; add one with foci notify add")
-		return nil
-	}
-	return a.Table("BUCKET ID DESTINATION EVENTS PREFIX SUFFIX STATE", cells)
+	return a.Listing("BUCKET ID DESTINATION EVENTS PREFIX SUFFIX STATE", cells, "there are no notification rules; add one with foci notify add")
 }
 
 func notifyRemove(a *command.App) *cobra.Command {

@@ -159,7 +159,7 @@ func (l *Layout) baselineName(p Placement) string {
 		return ""
 	case p.IsCoded():
 		return p.Code.String()
-	case sameGroups(p.Groups, l.DefaultGroups), sameGroups(p.Groups, l.TargetOf("").Groups):
+	case SameGroups(p.Groups, l.DefaultGroups), SameGroups(p.Groups, l.TargetOf("").Groups):
 		return defaultBaseline
 	}
 	return strconv.Itoa(len(p.Groups))

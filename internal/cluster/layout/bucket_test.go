@@ -34,7 +34,7 @@ func (t *tale) want(e foci.Epoch, created bool, groups ...foci.Group) {
 	if by, is := t.now.PlannedBy("photos"); by != e || is != created {
 		t.Fatalf("planned by epoch %d, created %v; want %d, %v", by, is, e, created)
 	}
-	if got := t.now.GroupsOf("photos"); !sameGroups(got, groups) {
+	if got := t.now.GroupsOf("photos"); !SameGroups(got, groups) {
 		t.Fatalf("on groups %v, want %v", got, groups)
 	}
 }

@@ -15,7 +15,7 @@ func (cat *Catalog) PlacementsOf(bucket string) []Placement {
 		return []Placement{all}
 	}
 	own := Placement{s.Code, s.Groups}
-	switch hasAll := sameGroups(s.Groups, all.Groups); {
+	switch hasAll := SameGroups(s.Groups, all.Groups); {
 	case s.IsRecoding() && hasAll:
 		return []Placement{own, Placement(*s.Other)}
 	case s.IsRecoding():
@@ -39,11 +39,11 @@ func (cat *Catalog) TargetOf(bucket string) Placement {
 	case s == nil:
 	case s.IsRecoding():
 		p = Placement{s.Code, s.Groups}
-	case s.HasTwoCodes() && sameGroups(p.Groups, s.Other.Groups):
+	case s.HasTwoCodes() && SameGroups(p.Groups, s.Other.Groups):
 		p.Code = s.Other.Code
 	case s.State == erasure.Expanding:
 		p.Groups = s.Keep
-	case s.State != erasure.Leaving && sameGroups(p.Groups, s.Groups):
+	case s.State != erasure.Leaving && SameGroups(p.Groups, s.Groups):
 		p.Code = s.Code
 	}
 	return p

@@ -45,7 +45,7 @@ func (cat *Catalog) RegroupOf(bucket string) *Regroup {
 func (cat *Catalog) MovesWith(bucket, subject string) bool {
 	if subject == "" {
 		b, listed := cat.Buckets[cat.placedLike(bucket)]
-		return !listed || !b.keepsGroups() && sameGroups(b.Groups, cat.DefaultGroups)
+		return !listed || !b.keepsGroups() && SameGroups(b.Groups, cat.DefaultGroups)
 	}
 	return cat.placedLike(bucket) == subject
 }
@@ -67,7 +67,7 @@ func (cat *Catalog) InStep(bucket string) bool {
 // isStepping returns [quorum.Plan.Stepping] for a bucket.
 func (cat *Catalog) isStepping(bucket string) bool {
 	r := cat.RegroupOf(bucket)
-	return r != nil && (r.Stage != regroup.Copy || !sameGroups(r.Groups, r.From))
+	return r != nil && (r.Stage != regroup.Copy || !SameGroups(r.Groups, r.From))
 }
 
 // HasRegroupWork reports whether a backend still has to do the work of the current stage.
@@ -89,14 +89,14 @@ func (cat *Catalog) configureMoving(groups []foci.Group) {
 			continue
 		}
 		if b.FollowsDefault {
-			b.LowRedundancyAccepted = b.LowRedundancyAccepted && sameGroups(cat.Regroup.From, groups)
+			b.LowRedundancyAccepted = b.LowRedundancyAccepted && SameGroups(cat.Regroup.From, groups)
 			cat.Buckets[name] = b
 			continue
 		}
-		if b.Creating != nil && !b.Creating.keepsGroups() && sameGroups(b.Creating.Groups, b.Groups) {
+		if b.Creating != nil && !b.Creating.keepsGroups() && SameGroups(b.Creating.Groups, b.Groups) {
 			b.Creating.Groups = slices.Clone(groups)
 		}
-		b.LowRedundancyAccepted = b.LowRedundancyAccepted && sameGroups(b.Groups, groups)
+		b.LowRedundancyAccepted = b.LowRedundancyAccepted && SameGroups(b.Groups, groups)
 		b.Groups = slices.Clone(groups)
 		cat.Buckets[name] = b
 	}

@@ -18,12 +18,12 @@ import (
 
 // CodedOnDefaultGroups lists the buckets with erasure coding that use exactly the default groups, including removed buckets.
 func (cat *Catalog) CodedOnDefaultGroups() []string {
-	return slices.DeleteFunc(cat.CodedBuckets(), func(name string) bool { return !sameGroups(cat.Buckets[name].Groups, cat.DefaultGroups) })
+	return slices.DeleteFunc(cat.CodedBuckets(), func(name string) bool { return !SameGroups(cat.Buckets[name].Groups, cat.DefaultGroups) })
 }
 
 // areFormerDefaults reports whether the default groups are changing, and were the given groups when the change began.
 func (cat *Catalog) areFormerDefaults(groups []foci.Group) bool {
-	return cat.Regroup != nil && cat.Regroup.Bucket == "" && sameGroups(groups, cat.DefaultGroups)
+	return cat.Regroup != nil && cat.Regroup.Bucket == "" && SameGroups(groups, cat.DefaultGroups)
 }
 
 // isStaying reports whether the default groups are changing, and the listed bucket stays on the former default groups.

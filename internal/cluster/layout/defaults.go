@@ -122,8 +122,8 @@ func (cat *Catalog) isPlacedLikeDefault(bucket string) bool {
 	case b.FollowsDefault:
 		return true
 	case !cat.HasDefaultBucket():
-		return b.Erasure == nil && !cat.isStaying(bucket) && sameGroups(b.Groups, cat.DefaultGroups) && (cat.Regroup == nil || cat.Regroup.Bucket != bucket)
-	case cat.IsChanging(bucket) || cat.IsChanging(DefaultBucket) || !sameGroups(b.Groups, cat.Buckets[DefaultBucket].Groups):
+		return b.Erasure == nil && !cat.isStaying(bucket) && SameGroups(b.Groups, cat.DefaultGroups) && (cat.Regroup == nil || cat.Regroup.Bucket != bucket)
+	case cat.IsChanging(bucket) || cat.IsChanging(DefaultBucket) || !SameGroups(b.Groups, cat.Buckets[DefaultBucket].Groups):
 		return false
 	}
 	own, shared := cat.SchemeOf(bucket), cat.SchemeOf(DefaultBucket)
@@ -210,7 +210,7 @@ func (next draft) beginChange(bucket string) {
 // default whose groups have left the layout in the meantime cannot return.
 func (next draft) restoreDefault(r *Regroup) {
 	// A canceled change ends on its original groups, except for those that were absent.
-	isCanceled := sameGroups(r.Groups, r.From) || isSubset(r.Groups, r.From) && !isSubset(r.Involved, r.From)
+	isCanceled := SameGroups(r.Groups, r.From) || isSubset(r.Groups, r.From) && !isSubset(r.Involved, r.From)
 	former := r.FormerDefault
 	if former == nil || !isCanceled || former.IsCoded() && checkDefaultCode(*former, next.groups()) != nil {
 		return
@@ -240,7 +240,7 @@ func (next draft) advanceDefault() {
 		next.DefaultErasure = &Placement{target.Code, sortedGroups(target.Groups)}
 	}
 	isMoving := next.Regroup != nil && next.Regroup.Bucket == DefaultBucket
-	if shared.Erasure == nil && !isMoving && sameGroups(shared.Groups, next.DefaultGroups) {
+	if shared.Erasure == nil && !isMoving && SameGroups(shared.Groups, next.DefaultGroups) {
 		next.releaseFollowers()
 		delete(next.Buckets, DefaultBucket)
 	}

@@ -34,7 +34,7 @@ func (l *Layout) MayDrop(name string) bool {
 
 // KeepsGroupsWhenDropped reports whether a bucket has the groups that it would have without its entry.
 func (cat *Catalog) KeepsGroupsWhenDropped(bucket string) bool {
-	return sameGroups(cat.GroupsOf(DefaultBucket), cat.GroupsOf(bucket))
+	return SameGroups(cat.GroupsOf(DefaultBucket), cat.GroupsOf(bucket))
 }
 
 // BeginDrop returns a layout in which the given removed buckets can be neither read nor written. They count towards

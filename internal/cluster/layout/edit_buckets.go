@@ -194,7 +194,7 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *History
 	b := Bucket{Groups: slices.Clone(have), HistoryLimit: existing.HistoryLimit, PastHistoryLimit: existing.PastHistoryLimit, Since: existing.Since, Erasure: existing.Erasure}
 	b.FixedReplicas = isFixed
 	// A follower may have objects, so it remains a follower until the creation has found it empty.
-	needsCheck := !sameGroups(groups, have) || !sameHistoryLimit(r, existing.HistoryLimit) || leavesChange || ed.export != nil
+	needsCheck := !SameGroups(groups, have) || !sameHistoryLimit(r, existing.HistoryLimit) || leavesChange || ed.export != nil
 	if isFollower {
 		b.FollowsDefault, b.Groups, needsCheck = true, nil, !ed.follows
 	}

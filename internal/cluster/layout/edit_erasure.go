@@ -64,7 +64,7 @@ func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent
 	scheme = scheme.WithMinSize(cmp.Or(uint32(ed.minSize), minSize))
 	isResized := scheme.Threshold() != old.Threshold()
 	switch {
-	case isSame && old.State == erasure.Growing && sameGroups(r.Target, target) && !isResized:
+	case isSame && old.State == erasure.Growing && SameGroups(r.Target, target) && !isResized:
 		return newDraft(ed.base).redirect(target, outage{absent, ed.failed})
 	case r != nil:
 		return nil, r.refusal(RegroupSubject(bucket))
@@ -101,9 +101,9 @@ func (ed ErasureEditor) StopCoding(bucket string, keep, absent []foci.Group) (*L
 		return nil, refuse(foci.Invalid, where, "the bucket has no erasure coding", "no action is needed")
 	case old.HasTwoCodes():
 		return nil, ed.base.refuseDuringRecoding(bucket)
-	case r != nil && sameGroups(keep, r.Target) && !(old.State == erasure.Growing && sameGroups(keep, old.Groups)):
+	case r != nil && SameGroups(keep, r.Target) && !(old.State == erasure.Growing && SameGroups(keep, old.Groups)):
 		return newDraft(ed.base).redirect(keep, outage{absent, ed.failed})
-	case r != nil && sameGroups(keep, r.From):
+	case r != nil && SameGroups(keep, r.From):
 		return ed.base.EditGroups().WithFailed(ed.failed).CancelRegroup(absent)
 	case r != nil:
 		return nil, r.refusal(where)

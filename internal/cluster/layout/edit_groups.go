@@ -29,7 +29,7 @@ func (ed GroupEditor) WithFailed(backends []foci.BackendID) GroupEditor {
 // ChangeGroups only replaces its absent groups. A bucket with erasure coding cannot move, and stays where it is when
 // the default groups change.
 func (ed GroupEditor) ChangeGroups(bucket string, target, absent []foci.Group) (*Layout, error) {
-	if r := ed.base.Regroup; r != nil && r.Bucket == bucket && sameGroups(r.Target, target) {
+	if r := ed.base.Regroup; r != nil && r.Bucket == bucket && SameGroups(r.Target, target) {
 		return newDraft(ed.base).redirect(target, outage{absent, ed.failed})
 	}
 	if err := cmp.Or(ed.base.checkNewGroups(bucket, target, absent), ed.base.checkShardsStay(bucket)); err != nil {

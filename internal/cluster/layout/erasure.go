@@ -31,7 +31,7 @@ func (p Placement) Needed() int { return p.Code.Needed(len(p.Groups)) }
 func (p Placement) Sources() int { return max(1, int(p.Code.Data)) }
 
 // Equal reports whether two placements have the same code and the same groups in any order.
-func (p Placement) Equal(o Placement) bool { return p.Code == o.Code && sameGroups(p.Groups, o.Groups) }
+func (p Placement) Equal(o Placement) bool { return p.Code == o.Code && SameGroups(p.Groups, o.Groups) }
 
 // Erasure returns the placement's code in the form that [ParseErasure] reads.
 func (p Placement) Erasure() string {

@@ -94,7 +94,7 @@ func (bs Buckets) CheckExportRemoval(name string) error {
 // never hides an acknowledged write.
 func (ed BucketEditor) CreateExport(name string, e Export) (*Layout, error) {
 	var groups []foci.Group // An export stores nothing, so it need not keep the groups of a removed bucket in use.
-	if !ed.base.IsFollower(name) && !sameGroups(ed.base.configuredGroups(name), ed.base.DefaultGroups) {
+	if !ed.base.IsFollower(name) && !SameGroups(ed.base.configuredGroups(name), ed.base.DefaultGroups) {
 		groups = ed.base.DefaultGroups
 	}
 	ed.export = &e

@@ -25,7 +25,8 @@ func GroupsCommand(bucket, groups string) string {
 	return "foci bucket set " + bucket + " --groups " + groups + " --wait"
 }
 
-func sameGroups(a, b []foci.Group) bool {
+// SameGroups reports whether two lists have the same groups, in any order.
+func SameGroups(a, b []foci.Group) bool {
 	return slices.Equal(a, b) || len(a) == len(b) && slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 

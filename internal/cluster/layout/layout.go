@@ -131,7 +131,7 @@ func (l *Layout) PlacementFor(n *NewBucket) Placement {
 	switch {
 	case n.Erasure != nil:
 		p.Code = *n.Erasure
-	case preset != nil && (len(n.Groups) == 0 || sameGroups(n.Groups, preset.Groups)):
+	case preset != nil && (len(n.Groups) == 0 || SameGroups(n.Groups, preset.Groups)):
 		p.Code = preset.Code
 	}
 	switch {
@@ -169,7 +169,7 @@ func (l *Layout) checkNewGroups(bucket string, target, absent []foci.Group) erro
 		return l.Regroup.refusal(where)
 	case l.Buckets[bucket].Creating != nil, bucket == "" && len(l.CreatingBuckets()) > 0:
 		return refuseForNow(where, "a bucket is still being created", "try again when foci bucket ls shows all buckets as ready")
-	case sameGroups(from, target):
+	case SameGroups(from, target):
 		return refuse(foci.Invalid, where, "the groups are already "+GroupList(from), "no action is needed")
 	case moving >= 0:
 		return refuseForNow(where, "data is still moving to "+l.name(l.Moves[moving].To), "wait until foci layout show lists no moves")

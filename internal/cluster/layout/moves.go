@@ -191,19 +191,7 @@ func ringRanges(tokenRanges []TokenRange) []ring.TokenRange {
 }
 
 // overlap reports whether two lists of disjoint, ascending token ranges intersect.
-func overlap(a, b []ring.TokenRange) bool {
-	for len(a) > 0 && len(b) > 0 {
-		if _, ok := a[0].Within(b[0]); ok {
-			return true
-		}
-		if a[0].Last < b[0].Last {
-			a = a[1:]
-		} else {
-			b = b[1:]
-		}
-	}
-	return false
-}
+func overlap(a, b []ring.TokenRange) bool { return len(intersect(a, b)) > 0 }
 
 // subtractRanges subtracts the second list of ranges from the first. Each element of the second list must
 // lie within one element of the first.

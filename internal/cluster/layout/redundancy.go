@@ -118,7 +118,7 @@ func (l *Layout) NextDefaultGroups() []foci.Group {
 		return nil
 	}
 	target, err := l.DefaultGroupsFor(l.Automatic.Replicas)
-	if err != nil || sameGroups(target, l.DefaultGroups) {
+	if err != nil || SameGroups(target, l.DefaultGroups) {
 		return nil
 	}
 	return target

@@ -51,7 +51,7 @@ func withBucket(t *testing.T, l *Layout, n NewBucket) *Layout {
 
 func wantGroups(t *testing.T, l *Layout, bucket, want string) {
 	t.Helper()
-	if got := l.GroupsOf(bucket); !sameGroups(got, groupsOf(want)) {
+	if got := l.GroupsOf(bucket); !SameGroups(got, groupsOf(want)) {
 		t.Errorf("bucket %q is on groups %v, want %s", bucket, got, want)
 	}
 }
@@ -126,7 +126,7 @@ func TestFixedReplicasStayWhenTheDefaultChanges(t *testing.T) {
 		seen := must(t)(Parse([]byte(encoded(t, l))))
 		wantGroups(t, seen, "fixed", "123")
 		wantGroups(t, seen, "late", "123")
-		if !sameGroups(seen.GroupsOf("plain"), l.Regroup.Groups) {
+		if !SameGroups(seen.GroupsOf("plain"), l.Regroup.Groups) {
 			t.Fatalf("the plain bucket does not follow the change %+v", l.Regroup)
 		}
 	}

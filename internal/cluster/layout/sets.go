@@ -28,7 +28,7 @@ type sets struct {
 func (cat *Catalog) findSets() (s sets) {
 	for name, b := range cat.Buckets {
 		moving := cat.Regroup != nil && cat.Regroup.Bucket == name
-		if b.FollowsDefault || !moving && sameGroups(b.Groups, cat.DefaultGroups) && !cat.isStaying(name) {
+		if b.FollowsDefault || !moving && SameGroups(b.Groups, cat.DefaultGroups) && !cat.isStaying(name) {
 			continue
 		}
 		if s.byBucket == nil {
@@ -105,11 +105,11 @@ func (s *Snapshot) StoresAllBuckets(g foci.Group) bool {
 func (cat *Catalog) checkSets() error {
 	numbers, hasStaying := make(map[uint32][]foci.Group), cat.hasStayingBuckets()
 	add := func(groups []foci.Group) error {
-		if len(groups) == 0 || sameGroups(groups, cat.DefaultGroups) && !hasStaying {
+		if len(groups) == 0 || SameGroups(groups, cat.DefaultGroups) && !hasStaying {
 			return nil
 		}
 		n := setNumber(groups)
-		if other, known := numbers[n]; n == movingSet || known && !sameGroups(groups, other) {
+		if other, known := numbers[n]; n == movingSet || known && !SameGroups(groups, other) {
 			return foci.Errorf(foci.Invalid, "the group sets %s and %s have the same hash and cannot both be used: choose different groups", GroupList(groups), GroupList(other))
 		}
 		numbers[n] = groups

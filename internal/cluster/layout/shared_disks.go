@@ -124,7 +124,7 @@ func (l *Layout) checkSharedDisks(next *Layout) error {
 		return nil
 	}
 	added, fix := next.collisions(), "choose replicas or an erasure code without groups, so that Foci chooses the disks"
-	if r := l.Regroup; r != nil && len(r.Target) == 1 && next.Regroup != nil && !sameGroups(r.Target, next.Regroup.Target) {
+	if r := l.Regroup; r != nil && len(r.Target) == 1 && next.Regroup != nil && !SameGroups(r.Target, next.Regroup.Target) {
 		// If a change to a single replica is canceled, it goes back through its earlier steps. The disk sharing that
 		// those steps allowed must therefore stay allowed.
 		maps.DeleteFunc(added, func(pair groupPair, _ []foci.BackendID) bool {

@@ -24,7 +24,7 @@ func TestManualChangesKeepReplicasOnSeparateDisks(t *testing.T) {
 
 func TestCanceledReplacementKeepsReplicasOnSeparateDisks(t *testing.T) {
 	l := must(t)(rotated(t, 3, 3, 2).EditGroups().ChangeGroups("", groupsOf("13"), nil))
-	for !sameGroups(l.Regroup.Groups, groupsOf("13")) {
+	for !SameGroups(l.Regroup.Groups, groupsOf("13")) {
 		l = afterWork(t, l)
 	}
 	// The first range of group 3 moves to the disk of group 2, which a cancellation would bring back beside group 3.

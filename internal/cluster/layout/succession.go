@@ -48,7 +48,7 @@ func (l *Layout) Repeats(base *Layout) bool {
 func (l *Layout) CheckSuccessor(next *Layout) error {
 	isStale := next.switchesWholeRing(next.Epoch)
 	isRegrouped := l.RegroupOf(DefaultBucket) != nil || next.Regrouped != l.Regrouped
-	if (l.HasDefaultBucket() || next.HasDefaultBucket()) && !isRegrouped && !l.IsRenewingDefault() && !sameGroups(l.GroupsOf(DefaultBucket), next.GroupsOf(DefaultBucket)) {
+	if (l.HasDefaultBucket() || next.HasDefaultBucket()) && !isRegrouped && !l.IsRenewingDefault() && !SameGroups(l.GroupsOf(DefaultBucket), next.GroupsOf(DefaultBucket)) {
 		return refuse(foci.Internal, RegroupSubject(DefaultBucket), "the buckets would get other groups without their data, so the layout change was not applied", "report this as a bug")
 	}
 	for _, name := range slices.Concat(l.CodedBuckets(), next.CodedBuckets()) {
@@ -66,7 +66,7 @@ func (l *Layout) CheckSuccessor(next *Layout) error {
 		}
 		isNew := old == nil || isCreated
 		_, isListed := next.Buckets[name]
-		hasEnded := s == nil && (isListed || name == DefaultBucket) && (old.State == erasure.Expanding || old.State == erasure.Leaving) && sameGroups(next.GroupsOf(name), old.Keep)
+		hasEnded := s == nil && (isListed || name == DefaultBucket) && (old.State == erasure.Expanding || old.State == erasure.Leaving) && SameGroups(next.GroupsOf(name), old.Keep)
 		isDropped := (!isListed || name == DefaultBucket) && slices.Contains(l.Dropping, name)
 		if !isStale || !isKept && !isNew && !hasEnded && !isDropped {
 			return refuse(foci.Internal, RegroupSubject(name), "the layout change would skip a step of erasure coding, so it was not applied", "report this as a bug")

@@ -166,18 +166,18 @@ func (v *validator) fitsState(name string, b *Bucket) bool {
 	movesAlone := r != nil && r.Bucket == name
 	switch e.State {
 	case erasure.Growing:
-		return movesAlone && sameGroups(b.Groups, e.Keep)
+		return movesAlone && SameGroups(b.Groups, e.Keep)
 	case erasure.Coding:
-		return r == nil && sameGroups(b.Groups, e.Groups)
+		return r == nil && SameGroups(b.Groups, e.Groups)
 	case erasure.Expanding:
 		return r == nil && isSubset(e.Keep, b.Groups)
 	case erasure.Leaving:
 		return movesAlone && isSubset(e.Keep, b.Groups)
 	case erasure.Regrouping:
-		return movesAlone && isSubset(e.Groups, r.Groups) && (sameGroups(r.Target, e.Groups) || sameGroups(r.Target, e.Other.Groups))
+		return movesAlone && isSubset(e.Groups, r.Groups) && (SameGroups(r.Target, e.Groups) || SameGroups(r.Target, e.Other.Groups))
 	case erasure.Recoding:
 		_, outer := e.Nested()
-		return r == nil && sameGroups(b.Groups, outer)
+		return r == nil && SameGroups(b.Groups, outer)
 	}
 	return false
 }
@@ -212,7 +212,7 @@ func (v *validator) checkRegroup() error {
 	}
 	_, known := v.Buckets[r.Bucket]
 	if len(r.Target) == 0 || len(r.Groups) == 0 || v.Regrouped == 0 || r.Since < v.Regrouped || r.Since > v.Epoch ||
-		r.Bucket != "" && !known || r.FormerDefault != nil && r.Bucket != DefaultBucket || !sameGroups(r.From, v.configuredGroups(r.Bucket)) {
+		r.Bucket != "" && !known || r.FormerDefault != nil && r.Bucket != DefaultBucket || !SameGroups(r.From, v.configuredGroups(r.Bucket)) {
 		return foci.Errorf(foci.Invalid, "the change of %s does not fit the layout's buckets or epoch", RegroupSubject(r.Bucket))
 	}
 	final := v.Catalog.clone()

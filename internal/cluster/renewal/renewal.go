@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -102,9 +103,7 @@ func (r *Renewal) Settle(links func() []*mesh.Link) {
 		if !ok || limited.Kind != foci.Busy {
 			return // After any other failure, the next start tries again.
 		}
-		select {
-		case <-time.After(max(limited.RetryAfter, minBusyPause)):
-		case <-ctx.Done():
+		if !wait.For(ctx, max(limited.RetryAfter, minBusyPause)) {
 			return
 		}
 	}

@@ -100,6 +100,35 @@ type ChangeRequest struct {
 	Why     string         `json:"why,omitempty"`     // the command, recorded in the layout's history
 }
 
+// CheckCombination fails if q has a change that must stand alone, beside another change. A node would ignore one of the two.
+// The caller must have cleared the fields that may be combined with any request.
+func (q *ChangeRequest) CheckCombination() error {
+	rest := *q
+	rest.Why = ""
+	if q.Automatic != nil {
+		rest.Conditional = nil
+	}
+	for subject, alone := range map[string]ChangeRequest{
+		"a change of groups":                          {Groups: q.Groups},
+		"a change of the default erasure code":        {DefaultErasure: q.DefaultErasure},
+		"a change of the default compression":         {DefaultCompression: q.DefaultCompression},
+		"a change of the history limit":               {HistoryLimit: q.HistoryLimit},
+		"a change of healing":                         {Healing: q.Healing},
+		"a change of a maintenance":                   {Maintenance: q.Maintenance},
+		"a change of the accepted risks":              {Risks: q.Risks},
+		"a change of the revocations":                 {Revocations: q.Revocations},
+		"a switch of the placement":                   {Automatic: q.Automatic},
+		"the rotation of a key":                       {RotateKey: q.RotateKey},
+		"the replacement of the S3 authority":         {DropS3Authority: q.DropS3Authority},
+		"a change of the settings of the S3 gateways": {Gateways: q.Gateways},
+	} {
+		if !reflect.ValueOf(alone).IsZero() && !reflect.DeepEqual(alone, rest) {
+			return foci.Errorf(foci.Invalid, "%s cannot be combined with other changes", subject)
+		}
+	}
+	return nil
+}
+
 // Settings returns the changes to buckets and quotas that q requests. It fails if q also requests other changes.
 func (q *ChangeRequest) Settings() ([]layout.Setting, error) {
 	only, settings := ChangeRequest{Why: q.Why, Batch: q.Batch}, q.Batch

@@ -55,6 +55,11 @@ type Source interface {
 // Serve responds to a status request. If it fails the request, it also returns the error.
 func Serve(in *mesh.Incoming, q *wire.Ask, s Source) error {
 	v, err := answer(s, q.What)
+	return Respond(in, v, err)
+}
+
+// Respond answers a request with v as JSON, or fails the request if err is not nil. It returns the error that it has sent.
+func Respond(in *mesh.Incoming, v any, err error) error {
 	var b []byte
 	if err == nil {
 		b, err = json.Marshal(v)

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/console/api"
 	"github.com/foci-store/foci/internal/identity/apitoken"
@@ -110,10 +111,8 @@ func (s *Server) whileValid(ctx context.Context, secret string) (context.Context
 	go func() {
 		defer unchecked.Stop()
 		for {
-			select {
-			case <-ctx.Done():
+			if !wait.For(ctx, checkInterval) {
 				return
-			case <-time.After(checkInterval):
 			}
 			switch _, err := s.checkToken(ctx, secret); {
 			case err == nil:

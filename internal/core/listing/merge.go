@@ -2,9 +2,9 @@ package listing
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/sorted"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -45,7 +45,7 @@ func (f *Fetch) merge() (entries []entry, endKey string, truncated bool) {
 	}
 	entries = make([]entry, 0, total/f.quorum.Need+1)
 	confirmed := "" // the latest common prefix with a confirmed key
-	for all := sorted(runs); len(all) > 0; {
+	for all := mergeAll(runs); len(all) > 0; {
 		n := 1
 		for n < len(all) && all[n].Key == all[0].Key {
 			n++
@@ -115,8 +115,8 @@ func (f *Fetch) fold(same []occurrence) (e entry) {
 	return e
 }
 
-// sorted merges sorted runs pairwise into one run.
-func sorted(runs [][]occurrence) []occurrence {
+// mergeAll merges sorted runs pairwise into one run.
+func mergeAll(runs [][]occurrence) []occurrence {
 	for len(runs) > 1 {
 		var next [][]occurrence
 		for i := 0; i+1 < len(runs); i += 2 {
@@ -135,13 +135,5 @@ func sorted(runs [][]occurrence) []occurrence {
 
 // join merges two sorted runs.
 func join(a, b []occurrence) []occurrence {
-	out := make([]occurrence, 0, len(a)+len(b))
-	for len(a) > 0 && len(b) > 0 {
-		if strings.Compare(a[0].Key, b[0].Key) <= 0 {
-			out, a = append(out, a[0]), a[1:]
-		} else {
-			out, b = append(out, b[0]), b[1:]
-		}
-	}
-	return append(append(out, a...), b...)
+	return sorted.Merge(a, b, func(x, y *occurrence) bool { return x.Key < y.Key })
 }

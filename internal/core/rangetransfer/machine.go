@@ -1,7 +1,6 @@
 package rangetransfer
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -252,20 +251,6 @@ func (m *Machine) pull(now time.Duration, from int) Step {
 			ranges = append(ranges, p.ranges...)
 		}
 	}
-	m.pulling = Step{Do: Pull, From: m.sources[from].Member, TokenRanges: join(ranges)}
+	m.pulling = Step{Do: Pull, From: m.sources[from].Member, TokenRanges: ring.Join(ranges)}
 	return m.pulling
-}
-
-// join sorts ranges and merges adjacent ranges.
-func join(ranges []ring.TokenRange) []ring.TokenRange {
-	slices.SortFunc(ranges, func(a, b ring.TokenRange) int { return cmp.Compare(a.First, b.First) })
-	joined := ranges[:0]
-	for _, a := range ranges {
-		if n := len(joined); n > 0 && joined[n-1].Last+1 == a.First {
-			joined[n-1].Last = a.Last
-		} else {
-			joined = append(joined, a)
-		}
-	}
-	return joined
 }

@@ -45,7 +45,7 @@ func TestCut(t *testing.T) {
 					ranges = append(ranges, p.TokenRanges...)
 				}
 			}
-			if got := join(ranges); len(got)+len(fragments[i].TokenRanges) > 0 && !reflect.DeepEqual(got, fragments[i].TokenRanges) {
+			if got := ring.Join(ranges); len(got)+len(fragments[i].TokenRanges) > 0 && !reflect.DeepEqual(got, fragments[i].TokenRanges) {
 				t.Fatalf("seed %d: the parts of %v have %v", seed, fragments[i].TokenRanges, got)
 			}
 		}

@@ -52,7 +52,7 @@ func (m *Machine) BeginPrefill() (all []Prefill) {
 			p.TokenRanges = append(p.TokenRanges, f.ranges...)
 			p.History = p.History || !f.hasHistory
 		})
-		p.TokenRanges = join(p.TokenRanges)
+		p.TokenRanges = ring.Join(p.TokenRanges)
 		p.TokenRanges = p.TokenRanges[:min(len(p.TokenRanges), wire.MaxTokenRanges)]
 		if len(p.TokenRanges) == 0 {
 			s.prefilled = true

@@ -29,16 +29,7 @@ func (r *Ring) Shared(one, other Member) []TokenRange {
 	for _, a := range r.Owned(one) {
 		all = theirs.appendOwned(all, other.Backend, a)
 	}
-	slices.SortFunc(all, func(a, b TokenRange) int { return cmp.Compare(a.First, b.First) })
-	joined := all[:0]
-	for _, a := range all {
-		if n := len(joined); n > 0 && joined[n-1].Last+1 == a.First {
-			joined[n-1].Last = a.Last
-		} else {
-			joined = append(joined, a)
-		}
-	}
-	return joined
+	return Join(all)
 }
 
 // Alike returns the token range that starts at the given prefix and in which all IDs have the same
@@ -144,4 +135,18 @@ func (c *circle) end(i int, first uint64) uint64 {
 		return c.points[i+1] - 1
 	}
 	return math.MaxUint64
+}
+
+// Join sorts disjoint ranges in place, and merges adjacent ranges.
+func Join(ranges []TokenRange) []TokenRange {
+	slices.SortFunc(ranges, func(a, b TokenRange) int { return cmp.Compare(a.First, b.First) })
+	joined := ranges[:0]
+	for _, a := range ranges {
+		if n := len(joined); n > 0 && joined[n-1].Last+1 == a.First {
+			joined[n-1].Last = a.Last
+		} else {
+			joined = append(joined, a)
+		}
+	}
+	return joined
 }

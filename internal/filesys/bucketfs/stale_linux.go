@@ -32,10 +32,7 @@ func (t *inodeTable) setLastOpen(id uint64, o *lastOpen) {
 func (fs *fileSystem) newPermit(asked time.Time, key string) *diskcache.Permit {
 	return diskcache.NewPermit(asked, func(ctx context.Context) error {
 		_, err := fs.session.Stat(ctx, foci.Name{Bucket: fs.bucket, Key: key})
-		if foci.KindOf(err) == foci.NotFound {
-			return nil
-		}
-		return err
+		return foci.Except(err, foci.NotFound)
 	})
 }
 

@@ -198,8 +198,5 @@ func (s Scheduler) activeSessions(ctx context.Context, bucket string, each func(
 
 // unlessMissing drops the error of a file system that has no catalog or no superblock.
 func unlessMissing(err error) error {
-	if foci.KindOf(err) == foci.NotFound {
-		return nil
-	}
-	return err
+	return foci.Except(err, foci.NotFound)
 }

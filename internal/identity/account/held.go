@@ -98,10 +98,8 @@ func (u Users) AdoptSecret(ctx context.Context, name string, content []byte) err
 
 // MarkRemoved reserves a name as that of a removed user, unless the name has a record.
 func (u Users) MarkRemoved(ctx context.Context, name string) error {
-	if err := u.write(ctx, &User{Name: name}, foci.Version{}); foci.KindOf(err) != foci.PreconditionFailed {
-		return err
-	}
-	return nil
+	err := u.write(ctx, &User{Name: name}, foci.Version{})
+	return foci.Except(err, foci.PreconditionFailed)
 }
 
 // edit applies an idempotent change to a user. It does nothing if the user does not exist.

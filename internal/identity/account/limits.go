@@ -20,8 +20,5 @@ func dropLimit(ctx context.Context, s *client.Session, prefix, name string) erro
 	if err == nil {
 		_, err = s.Remove(ctx, n)
 	}
-	if foci.KindOf(err) == foci.NotFound {
-		return nil
-	}
-	return err
+	return foci.Except(err, foci.NotFound)
 }

@@ -234,15 +234,21 @@ func (s Policies) checkAttached(ctx context.Context, names, attached []string) (
 
 // checkAtMost is like [Policies.checkAttached] with another limit.
 func (s Policies) checkAtMost(ctx context.Context, limit int, names, attached []string) ([]string, error) {
+	tooMany := &foci.Error{Kind: foci.Invalid, Msg: fmt.Sprintf("at most %d policies can be attached", limit), Fix: "combine some of the policies"}
+	return checkReferences(ctx, names, attached, limit, tooMany, s.Get)
+}
+
+// checkReferences sorts a new list of names, and checks that get finds each name that the old list lacks.
+func checkReferences[T any](ctx context.Context, names, old []string, limit int, tooMany error, get func(context.Context, string) (T, error)) ([]string, error) {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	if len(names) > limit {
-		return nil, &foci.Error{Kind: foci.Invalid, Msg: fmt.Sprintf("at most %d policies can be attached", limit), Fix: "combine some of the policies"}
+		return nil, tooMany
 	}
 	for _, name := range names {
-		if slices.Contains(attached, name) {
+		if slices.Contains(old, name) {
 			continue
 		}
-		if _, err := s.Get(ctx, name); err != nil {
+		if _, err := get(ctx, name); err != nil {
 			return nil, err
 		}
 	}

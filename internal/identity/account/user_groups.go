@@ -222,19 +222,8 @@ func (s UserGroups) Remove(ctx context.Context, name string) error {
 // checkJoined validates a user's new list of user groups, and returns them sorted. The user's present user groups need
 // not exist, so that a missing user group does not prevent other changes.
 func (s UserGroups) checkJoined(ctx context.Context, names, joined []string) ([]string, error) {
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	if len(names) > MaxUserGroups {
-		return nil, &foci.Error{Kind: foci.Invalid, Msg: fmt.Sprintf("a user can be in at most %d user groups", MaxUserGroups), Fix: "combine some of the user groups"}
-	}
-	for _, name := range names {
-		if slices.Contains(joined, name) {
-			continue
-		}
-		if _, err := s.Get(ctx, name); err != nil {
-			return nil, err
-		}
-	}
-	return names, nil
+	tooMany := &foci.Error{Kind: foci.Invalid, Msg: fmt.Sprintf("a user can be in at most %d user groups", MaxUserGroups), Fix: "combine some of the user groups"}
+	return checkReferences(ctx, names, joined, MaxUserGroups, tooMany, s.Get)
 }
 
 // HeldUserGroup returns the content of a user group's record with [UserGroup.Held] set. It returns nil if the record gives

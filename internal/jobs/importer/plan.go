@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/sorted"
 )
 
 // planner decides what an import does with one key. It performs no I/O.
@@ -186,13 +187,5 @@ func oldestFirst(listed []entry) []entry {
 
 // mergeByTime merges two lists that are ordered newest first. If times are equal, the first list comes first.
 func mergeByTime(a, b []entry) []entry {
-	out := make([]entry, 0, len(a)+len(b))
-	for len(a) > 0 && len(b) > 0 {
-		if a[0].time < b[0].time {
-			out, b = append(out, b[0]), b[1:]
-		} else {
-			out, a = append(out, a[0]), a[1:]
-		}
-	}
-	return append(append(out, a...), b...)
+	return sorted.Merge(a, b, func(x, y *entry) bool { return x.time > y.time })
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
@@ -138,7 +137,7 @@ func (s *source) document(ctx context.Context, bucket, key string, query url.Val
 	}
 	defer res.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(res.Body, maxDocument))
-	switch got := rootOf(text); {
+	switch got := s3store.RootElement(text); {
 	case err != nil:
 		return nil, err
 	case len(bytes.TrimSpace(text)) == 0:
@@ -147,19 +146,6 @@ func (s *source) document(ctx context.Context, bucket, key string, query url.Val
 		return nil, errUnsupported
 	}
 	return text, nil
-}
-
-// rootOf returns the name of an XML document's root element, or "".
-func rootOf(text []byte) string {
-	for x := xml.NewDecoder(bytes.NewReader(text)); ; {
-		token, err := x.RawToken()
-		if err != nil {
-			return ""
-		}
-		if start, ok := token.(xml.StartElement); ok {
-			return start.Name.Local
-		}
-	}
 }
 
 // setting returns a setting of a bucket, or nil if the bucket lacks the setting or the store does not support it.

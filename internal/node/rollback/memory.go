@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -85,10 +86,7 @@ func (r *Detector) saveLoop(ctx context.Context) {
 				signal(r.memoryChanged)
 				delay = reportEvery
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(delay):
-			}
+			wait.For(ctx, delay)
 		}
 	}
 	r.rememberOwn()

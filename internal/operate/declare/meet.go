@@ -182,10 +182,7 @@ func (p *Plan) prepareBarrier(ctx context.Context, names []string) error {
 		return nil
 	}
 	_, err := account.Policies{Session: p.session}.Add(ctx, barrier, []byte(denyEverything))
-	if foci.KindOf(err) == foci.PreconditionFailed {
-		return nil
-	}
-	return err
+	return foci.Except(err, foci.PreconditionFailed)
 }
 
 // planBarrierRemoval removes the barrier that this run may create, or that an interrupted run has left.
@@ -211,9 +208,7 @@ func (p *Plan) planBarrierRemoval() {
 		p.addEntry(e)
 	}
 	p.add(concluding, e, func(ctx context.Context) error {
-		if err := (account.Policies{Session: p.session}).Remove(ctx, barrier); foci.KindOf(err) != foci.NotFound {
-			return err
-		}
-		return nil
+		err := (account.Policies{Session: p.session}).Remove(ctx, barrier)
+		return foci.Except(err, foci.NotFound)
 	})
 }

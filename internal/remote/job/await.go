@@ -35,12 +35,6 @@ func (s Store) Await(ctx context.Context, name string, done func(*Status) (bool,
 	}
 }
 
-// AwaitDelivered waits until every change that was acknowledged before t has reached the destination, and every earlier
-// request for a comparison is done. It fails if the job is paused. The time t is on this process's clock.
-func (s Store) AwaitDelivered(ctx context.Context, name string, t time.Time) (Status, error) {
-	return s.Await(ctx, name, func(status *Status) (bool, error) { return s.delivered(status, t) })
-}
-
 func (s Store) delivered(status *Status, t time.Time) (bool, error) {
 	if status.Through.After(s.onClockOf(status.State.Node, t)) && !status.Job.CompareAsked.After(status.State.CompareSeen) {
 		return true, nil

@@ -37,7 +37,7 @@ func inspect(req *http.Request, res *http.Response) error {
 	}
 	_ = res.Body.Close() // The body has been read.
 	res.Body = io.NopCloser(bytes.NewReader(body))
-	switch root := rootElement(body); {
+	switch root := RootElement(body); {
 	case root == "Error":
 		res.StatusCode = statusOf(element(body, "Code"))
 		res.Status = http.StatusText(res.StatusCode)
@@ -84,7 +84,7 @@ func checkNotFound(req *http.Request, res *http.Response) error {
 	res.Body = io.NopCloser(bytes.NewReader(body))
 	// Garage reports these two missing settings without a body. No decision about an object depends on them.
 	isBare := len(body) == 0 && (req.URL.Query().Has("cors") || req.URL.Query().Has("lifecycle"))
-	if rootElement(body) != "Error" && !isBare {
+	if RootElement(body) != "Error" && !isBare {
 		return errForeignNotFound
 	}
 	return nil
@@ -110,8 +110,8 @@ func statusOf(code string) int {
 	return http.StatusInternalServerError
 }
 
-// rootElement returns the name of a document's first element, or "" if the text is not XML.
-func rootElement(text []byte) string {
+// RootElement returns the name of a document's first element, or "" if the text is not XML.
+func RootElement(text []byte) string {
 	if len(text) == 0 {
 		return ""
 	}

@@ -123,10 +123,8 @@ func (m *machine) takeOverKeepers(ctx context.Context, cl *client.Client) error 
 	if m.plan.Loss.Machine.ID.IsZero() {
 		return nil
 	}
-	if _, err := topology.RecoverLayout(ctx, cl, m.plan.Node, false, survivalBy); foci.KindOf(err) != foci.Denied { // Denied means that the keepers work.
-		return err
-	}
-	return nil
+	_, err := topology.RecoverLayout(ctx, cl, m.plan.Node, false, survivalBy)
+	return foci.Except(err, foci.Denied) // Denied means that the keepers work.
 }
 
 // resumeHealing ends every pause of healing, because healing carries out the removal.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/foci-store/foci"
 )
@@ -83,31 +84,11 @@ func (c *Client) TemplateLabels(ctx context.Context, name string) (map[string]st
 
 // FindClaim returns the name of the first PersistentVolumeClaim that matches, or "".
 func (c *Client) FindClaim(ctx context.Context, matches func(name string) bool) (string, error) {
-	for next := ""; ; {
-		var page struct {
-			Metadata struct {
-				Continue string `json:"continue"`
-			} `json:"metadata"`
-			Items []struct {
-				Metadata metadata `json:"metadata"`
-			} `json:"items"`
-		}
-		q := request{
-			method: http.MethodGet, path: c.path("/api/v1", "persistentvolumeclaims?limit=200&continue="+url.QueryEscape(next)),
-			accept: "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1",
-		}
-		if err := c.call(ctx, q, &page); err != nil {
-			return "", err
-		}
-		for _, claim := range page.Items {
-			if matches(claim.Metadata.Name) {
-				return claim.Metadata.Name, nil
-			}
-		}
-		if next = page.Metadata.Continue; next == "" {
-			return "", nil
-		}
+	claims, err := listMetadata[metadata](ctx, c, "persistentvolumeclaims", url.Values{"limit": {"200"}})
+	if i := slices.IndexFunc(claims, func(claim metadata) bool { return matches(claim.Name) }); i >= 0 {
+		return claims[i].Name, nil
 	}
+	return "", err
 }
 
 // NodeLabel returns a label of a Kubernetes node, or "" if the node lacks that label.

@@ -29,19 +29,24 @@ func (p *Pod) Deleted() time.Time {
 }
 
 // Pods lists the pods that match a label selector.
-func (c *Client) Pods(ctx context.Context, selector string) (all []Pod, _ error) {
+func (c *Client) Pods(ctx context.Context, selector string) ([]Pod, error) {
+	return listMetadata[Pod](ctx, c, "pods", url.Values{"labelSelector": {selector}, "limit": {"50"}})
+}
+
+// listMetadata returns the metadata of a kind's objects, from all pages.
+func listMetadata[T any](ctx context.Context, c *Client, kind string, query url.Values) (all []T, _ error) {
 	for next := ""; ; {
 		var page struct {
 			Metadata struct {
 				Continue string `json:"continue"`
 			} `json:"metadata"`
 			Items []struct {
-				Metadata Pod `json:"metadata"`
+				Metadata T `json:"metadata"`
 			} `json:"items"`
 		}
-		query := url.Values{"labelSelector": {selector}, "limit": {"50"}, "continue": {next}}
+		query.Set("continue", next)
 		q := request{
-			method: http.MethodGet, path: c.path("/api/v1", "pods?"+query.Encode()),
+			method: http.MethodGet, path: c.path("/api/v1", kind+"?"+query.Encode()),
 			accept: "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1",
 		}
 		if err := c.call(ctx, q, &page); err != nil {

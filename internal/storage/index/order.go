@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sort"
 	"sync"
+
+	"github.com/foci-store/foci/internal/base/sorted"
 )
 
 // order lazily sorts the keys in a table that belong to one kind of row. Each walk sorts only the keys added since the
@@ -79,15 +81,7 @@ func sharedBytes(a, b []byte) int {
 }
 
 func mergeRuns(keys []tableKey, a, b []uint32) []uint32 {
-	out := make([]uint32, 0, len(a)+len(b))
-	for len(a) > 0 && len(b) > 0 {
-		if bytes.Compare(keys[a[0]].key, keys[b[0]].key) < 0 {
-			out, a = append(out, a[0]), a[1:]
-		} else {
-			out, b = append(out, b[0]), b[1:]
-		}
-	}
-	return append(append(out, a...), b...)
+	return sorted.Merge(b, a, func(x, y *uint32) bool { return bytes.Compare(keys[*x].key, keys[*y].key) < 0 })
 }
 
 // walk iterates in order over a snapshot of a table's rows of one kind.

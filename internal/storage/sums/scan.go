@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/core/digest"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/pace"
 )
 
 const (
@@ -35,7 +36,7 @@ func (k *Keeper) run() {
 				return
 			case err != nil:
 				k.cfg.Log.Warn("digest sums cannot be rebuilt from the index", "err", err)
-				if !k.pause(scanRetry) {
+				if !pace.Sleep(scanRetry, k.stop) {
 					return
 				}
 				continue
@@ -84,7 +85,7 @@ func (k *Keeper) fill(depth int) error {
 	started := time.Now()
 	for i := 0; i < 1<<depth && err == nil; i += step {
 		begun := time.Now()
-		if err = k.read(i, step, depth); err == nil && time.Since(started) > fullSpeedTime && !k.isAwaited() && !k.pause(sleepRatio*time.Since(begun)) {
+		if err = k.read(i, step, depth); err == nil && time.Since(started) > fullSpeedTime && !k.isAwaited() && !pace.Sleep(sleepRatio*time.Since(begun), k.stop) {
 			err = errStopped
 		}
 	}
@@ -134,16 +135,4 @@ func (k *Keeper) read(i, step, depth int) error {
 		k.next.Apply(&c)
 		return true
 	})
-}
-
-// pause waits for d. It returns false if the scan must stop.
-func (k *Keeper) pause(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-k.stop:
-		return false
-	}
 }
