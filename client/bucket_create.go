@@ -9,6 +9,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -64,6 +65,8 @@ type BucketSpec struct {
 	Records []BucketRecord
 	// ForExport creates an empty bucket that holds the name for [Client.AddExport]. Such a bucket gets no placement.
 	ForExport bool
+	// Unmarked creates the bucket as [Client.CreateBucket] does, so that a full restore can follow. It excludes Records.
+	Unmarked bool
 }
 
 // BucketRecord is one S3 setting of a bucket, in the form in which a gateway stores it.
@@ -94,7 +97,7 @@ func (s *Session) MakeBucket(ctx context.Context, name string, spec BucketSpec) 
 	if err := rights.ValidateUserBucket(name); err != nil {
 		return foci.Version{}, err
 	}
-	k := &creation{s: peer.With(s, peer.Options{Ordinary: true}), name: name, spec: spec, isMarked: true}
+	k := &creation{s: peer.With(s, peer.Options{Ordinary: true}), name: name, spec: spec, isMarked: !spec.Unmarked}
 	err := k.run(ctx)
 	return k.marker, err
 }
@@ -151,7 +154,7 @@ func (k *creation) run(ctx context.Context) error {
 			continue
 		}
 		// S3 clients create many buckets at once, and the keepers accept one change at a time.
-		mayWait := k.isMarked && !k.spec.hasPlacement() && !k.spec.DryRun && time.Since(began) < busyPatience
+		mayWait := k.isMarked && !k.spec.HasPlacement() && !k.spec.DryRun && time.Since(began) < busyPatience
 		if foci.KindOf(err) == foci.Busy && mayWait && wait.For(ctx, busyPause+rand.N(busyPause)) {
 			continue
 		}
@@ -166,6 +169,9 @@ func (k *creation) validate() (err error) {
 	o := &k.spec.BucketOptions
 	if err := cmp.Or(checkErasure(o.Erasure), checkMinSize(o.ErasureMinSize), layout.Compression(o.Compression).Check()); err != nil {
 		return err
+	}
+	if !k.isMarked && len(k.spec.Records) > 0 {
+		return foci.Errorf(foci.Invalid, "bucket %s: a bucket without a marker cannot begin with records", k.name)
 	}
 	for _, r := range k.spec.Records {
 		if !slices.Contains(reserved.Settings, r.Kind) {
@@ -220,9 +226,13 @@ func (k *creation) attempt(ctx context.Context) error {
 		var cancel context.CancelFunc
 		work, cancel = context.WithTimeout(ctx, claimWork)
 		defer cancel()
-		if err := k.claim(work, left.marker); err != nil {
-			return err
-		}
+		err = k.claim(work, left.marker)
+	} else if k.spec.AdminsPublish && !k.spec.DryRun { // The record only restricts, so it needs no claim.
+		who := strings.NewReader(reserved.AdminsPublish)
+		_, err = k.s.Put(ctx, reserved.Name(reserved.Publishing, k.name), who, who.Size(), PutOptions{})
+	}
+	if err != nil {
+		return err
 	}
 	if needsEntry || k.needsEntry() {
 		if err := k.place(ctx, work); err != nil {
@@ -238,7 +248,7 @@ func (k *creation) attempt(ctx context.Context) error {
 // checkPlacement refuses an impossible placement before the first claim of a name. A discarded claim leaves a tombstone,
 // and a cluster with a tombstone is no longer empty enough for a restore.
 func (k *creation) checkPlacement(ctx context.Context, marker foci.Version) error {
-	if _, isListed := k.layout().Buckets[k.name]; isListed || !k.isMarked || k.spec.DryRun || !marker.IsZero() || !k.hasOptions() {
+	if _, isListed := k.layout().Buckets[k.name]; isListed || !k.isMarked && !k.spec.AdminsPublish || k.spec.DryRun || !marker.IsZero() || !k.hasOptions() {
 		return nil
 	}
 	trial := *k

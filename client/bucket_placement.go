@@ -20,14 +20,15 @@ import (
 // groups to the default replicas, and then to the target.
 const maxConversions = 3
 
-func (o *BucketOptions) hasPlacement() bool {
+// HasPlacement reports whether the options choose groups, replicas or an erasure code.
+func (o *BucketOptions) HasPlacement() bool {
 	return len(o.Groups) > 0 || o.Replicas != 0 || o.Erasure != "" || o.ErasureMinSize != 0
 }
 
 // hasOptions reports whether the specification has anything that only the layout can hold.
 func (k *creation) hasOptions() bool {
 	o := &k.spec.BucketOptions
-	return o.hasPlacement() || o.Retention != nil || o.Compression != "" || o.FileSystem || k.settings != nil
+	return o.HasPlacement() || o.Retention != nil || o.Compression != "" || o.FileSystem || k.settings != nil
 }
 
 // needsEntry reports whether the creation must change the layout.

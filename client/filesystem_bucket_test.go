@@ -137,7 +137,7 @@ func TestFileSystemIsRemovedAndCreatedAgain(t *testing.T) {
 				}
 				testwait.Until(t, time.Minute, "all nodes have the removal", func() error {
 					for _, n := range c.Nodes {
-						if n.Layout().HasFileSystems() {
+						if n.Layout().Buckets["test-bucket"].FileSystem {
 							return errors.New("a node has the file system")
 						}
 					}

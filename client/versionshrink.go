@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/versioning"
 )
 
@@ -27,21 +26,7 @@ func (s *Session) convertWithMeta(ctx context.Context, n foci.Name, sel versioni
 	if err != nil {
 		return ObjectVersion{}, err
 	}
-	writer, err := o.writer(ctx)
-	if err != nil {
-		return ObjectVersion{}, err
-	}
-	encryption, err := o.ContentEncryption(ctx)
-	if err != nil {
-		return ObjectVersion{}, err
-	}
-	s = s.encrypting(encryption)
-	r := o.Range(0, -1)
-	defer r.Close()
-	manifests, err := s.storeChunks(ctx, n, r, o.info.Size)
-	if err == nil {
-		_, err = s.propose(ctx, &mutation{rec: manifestRecord(n, manifests, writer.After(meta)), condition: unchanged, edit: paxos.Edit{Kind: paxos.Convert}, isStep: true})
-	}
+	s, err = s.storeConverted(ctx, n, o, meta, unchanged)
 	if err != nil {
 		return ObjectVersion{}, err
 	}

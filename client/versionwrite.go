@@ -212,25 +212,32 @@ func (s *Session) convertContent(ctx context.Context, n foci.Name, keepMeta bool
 	if !keepMeta {
 		o.info.Meta = nil
 	}
+	_, err = s.storeConverted(ctx, n, o, o.info.Meta, unchanged)
+	if changedFirst(err) {
+		return nil
+	}
+	return err
+}
+
+// storeConverted stores unversioned content again as a version with the given metadata. It returns a session that has
+// the content's encryption.
+func (s *Session) storeConverted(ctx context.Context, n foci.Name, o *Object, meta []byte, unchanged paxos.Condition) (*Session, error) {
 	writer, err := o.writer(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	encryption, err := o.ContentEncryption(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s = s.encrypting(encryption)
 	r := o.Range(0, -1)
 	defer r.Close()
 	manifests, err := s.storeChunks(ctx, n, r, o.info.Size)
 	if err == nil {
-		_, err = s.propose(ctx, &mutation{rec: manifestRecord(n, manifests, writer.After(o.info.Meta)), condition: unchanged, edit: paxos.Edit{Kind: paxos.Convert}, isStep: true})
+		_, err = s.propose(ctx, &mutation{rec: manifestRecord(n, manifests, writer.After(meta)), condition: unchanged, edit: paxos.Edit{Kind: paxos.Convert}, isStep: true})
 	}
-	if changedFirst(err) {
-		return nil
-	}
-	return err
+	return s, err
 }
 
 // extend appends the content of rec to the current version by writing a new manifest record. If another client

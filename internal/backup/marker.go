@@ -47,9 +47,7 @@ type progress struct {
 func readProgress(ctx context.Context, s *client.Session) (*progress, error) {
 	obj, err := s.Get(ctx, marker, client.GetOptions{})
 	if err != nil {
-		if foci.KindOf(err) == foci.NotFound {
-			err = nil
-		}
+		err = foci.Except(err, foci.NotFound)
 		return nil, err
 	}
 	p := &progress{s: s}

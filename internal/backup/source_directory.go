@@ -91,7 +91,7 @@ func (d *directory) records(_ context.Context, unit int, unwrap archive.UnwrapFu
 func (d *directory) fileSystemObjects(_ context.Context, unit int, unwrap archive.UnwrapFunc, visit func(string, []byte, string) error, lost func(error)) error {
 	want := d.m.FileSystemFiles()[unit-len(d.m.Files)]
 	var stopped error
-	r, err := archive.ReadFileSystemFileWith(d.fs, d.dir, want.Name, unwrap, func(key string, data []byte, sealedWith string) error {
+	r, err := archive.ReadFileSystemFile(d.fs, d.dir, want.Name, unwrap, func(key string, data []byte, sealedWith string) error {
 		stopped = visit(key, data, sealedWith)
 		return stopped
 	})

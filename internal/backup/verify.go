@@ -123,7 +123,7 @@ func verifyFile(ctx context.Context, m *archive.Manifest, want *archive.File, di
 }
 
 func verifyFileSystemFile(ctx context.Context, m *archive.Manifest, want *archive.FileSystemFile, dir string, o *Options, unwrap archive.UnwrapFunc) (matches bool, err error) {
-	r, err := archive.ReadFileSystemFileWith(o.fs, dir, want.Name, unwrap, func(_ string, data []byte, _ string) error {
+	r, err := archive.ReadFileSystemFile(o.fs, dir, want.Name, unwrap, func(_ string, data []byte, _ string) error {
 		o.Progress.Bytes.Add(int64(len(data)))
 		return context.Cause(ctx)
 	})

@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"net/http"
-	"slices"
 
 	"github.com/foci-store/foci/internal/identity/account"
 	"github.com/foci-store/foci/internal/operate/declare"
@@ -181,13 +180,5 @@ func (h *userGroupHandlers) remove(w http.ResponseWriter, r *http.Request) error
 // userGroupChoices returns a checkbox for each user group, and for each selected name that has no user group.
 func userGroupChoices(ctx context.Context, groups account.UserGroups, selected []string) (choices []policyChoice, err error) {
 	all, err := groups.All(ctx)
-	for _, g := range all {
-		choices = append(choices, policyChoice{Name: g.Name, Checked: slices.Contains(selected, g.Name)})
-	}
-	for _, name := range selected {
-		if !slices.ContainsFunc(all, func(g *account.UserGroup) bool { return g.Name == name }) {
-			choices = append(choices, policyChoice{Name: name, Checked: true, Missing: true})
-		}
-	}
-	return choices, err
+	return checkboxes(all, func(g *account.UserGroup) string { return g.Name }, selected), err
 }

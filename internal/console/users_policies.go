@@ -167,16 +167,20 @@ type policyChoice struct {
 // Otherwise, saving the form would detach that policy and lift its restriction.
 func policyChoices(ctx context.Context, policies account.Policies, selected []string) ([]policyChoice, error) {
 	all, err := policies.All(ctx)
-	var choices []policyChoice
-	for _, p := range all {
-		choices = append(choices, policyChoice{Name: p.Name, Checked: slices.Contains(selected, p.Name)})
+	return checkboxes(all, func(p *account.Policy) string { return p.Name }, selected), err
+}
+
+// checkboxes returns a checkbox for each item, and for each selected name that has no item.
+func checkboxes[T any](all []T, nameOf func(T) string, selected []string) (choices []policyChoice) {
+	for _, item := range all {
+		choices = append(choices, policyChoice{Name: nameOf(item), Checked: slices.Contains(selected, nameOf(item))})
 	}
 	for _, name := range selected {
 		if !slices.ContainsFunc(choices, func(c policyChoice) bool { return c.Name == name }) {
 			choices = append(choices, policyChoice{Name: name, Checked: true, Missing: true})
 		}
 	}
-	return choices, err
+	return choices
 }
 
 // listNames lists names for a notice.

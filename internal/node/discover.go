@@ -77,15 +77,6 @@ func (n *Node) announce(p *peer.Peer) error {
 	return err
 }
 
-// Beacons returns the counts of received multicast packets by outcome, or false if multicast is
-// off.
-func (n *Node) Beacons() (beacon.Counters, bool) {
-	if n.beacon == nil {
-		return beacon.Counters{}, false
-	}
-	return n.beacon.Counters(), true
-}
-
 // Members returns the known members of the mesh, including this node, and for each member the node
 // that reported it.
 func (n *Node) Members() []peer.KnownRoute { return n.peer.Load().Known() }

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/version"
 	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/transport/beacon"
 )
 
 // CheckClock compares the node's clock with the others' now.
@@ -107,3 +108,6 @@ func (n *Node) RecoveryProgress(id foci.BackendID) string {
 
 // KeepsExtra reports whether the node has decided to keep the files of a former extra backend.
 func (n *Node) KeepsExtra(id foci.BackendID) bool { return n.backends.stateOf(id).isKept.Load() }
+
+// Beacons returns the counts of received multicast packets by outcome.
+func (n *Node) Beacons() beacon.Counters { return n.beacon.Counters() }

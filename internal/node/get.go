@@ -156,26 +156,38 @@ const maxBufferedFetch = 64 << 10
 
 // list serves a page of a bucket's keys.
 func (rs *replicaService) list(in *mesh.Incoming, m *wire.List) {
-	rs.traceArrival(in, &m.Target)
+	rs.serveScan(in, &m.Target, m.Bucket, m.Mode&wire.ListPartial != 0, func(b *store.Backend) ([]byte, error) {
+		reply, err := b.List(m)
+		if err != nil {
+			return nil, err
+		}
+		reply.Epoch = m.Epoch
+		return reply.Append(nil), nil
+	})
+}
+
+// serveScan responds with the result of a scan, which must have seen all of the backend's records of a bucket. A partial
+// scan may use a backend that is out of quorum.
+func (rs *replicaService) serveScan(in *mesh.Incoming, to *wire.Target, bucket string, isPartial bool, scan func(*store.Backend) ([]byte, error)) {
+	rs.traceArrival(in, to)
 	find := rs.quorumBackend
-	if m.Mode&wire.ListPartial != 0 {
+	if isPartial {
 		find = rs.partialBackend
 	}
-	b := find(in, &m.Target, nil)
+	b := find(in, to, nil)
 	if b == nil {
 		return
 	}
-	reply, err := b.List(m)
+	reply, err := scan(b)
 	// Check again, because the backend may have given up or swept records meanwhile.
-	if find(in, &m.Target, nil) == nil || rs.refusesBucket(in, &m.Target, m.Bucket) {
+	if find(in, to, nil) == nil || rs.refusesBucket(in, to, bucket) {
 		return
 	}
 	if err != nil {
 		in.Fail(err)
 		return
 	}
-	reply.Epoch = m.Epoch
-	in.Reply(reply.Append(nil), nil)
+	in.Reply(reply, nil)
 }
 
 // buckets lists the buckets in which a backend has objects and which the requester may read. Other

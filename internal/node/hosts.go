@@ -79,14 +79,7 @@ func (h gcHost) Store(ctx context.Context, chunk *record.Record, timeout time.Du
 }
 
 func (h gcHost) ReadAll(ctx context.Context, n foci.Name, timeout time.Duration) error {
-	p, id := h.n.peer.Load(), foci.ObjectID(n)
-	cfg, err := p.Config(n.Bucket, id, foci.All, p.Now()+timeout)
-	if err != nil {
-		return err
-	}
-	r := quorum.NewRead(cfg, id, 0)
-	p.RunAndWait(ctx, r, peer.Op{ID: id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline})
-	_, err = r.Result()
+	_, err := peer.RunOn(ctx, h.n.peer.Load(), n, foci.All, timeout, func(cfg quorum.Config, id foci.ID) *quorum.Read { return quorum.NewRead(cfg, id, 0) })
 	return err
 }
 

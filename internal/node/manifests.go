@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/claims"
+	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/versioning"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -72,14 +73,9 @@ func (ad *adminService) collect(text string, start bool) (any, error) {
 func (h gcHost) Uploads(class foci.Class) peer.Uploads { return h.n.peer.Load().Uploads(class) }
 
 func (h gcHost) Settle(ctx context.Context, n foci.Name, timeout time.Duration) error {
-	p, id := h.n.peer.Load(), foci.ObjectID(n)
-	cfg, err := p.Config(n.Bucket, id, foci.All, p.Now()+timeout)
-	if err != nil {
-		return err
-	}
-	m := versioning.NewSettle(cfg, n)
-	p.RunAndWait(ctx, m, peer.Op{ID: id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline})
-	_, err = m.Result()
+	_, err := peer.RunOn(ctx, h.n.peer.Load(), n, foci.All, timeout, func(cfg quorum.Config, _ foci.ID) *versioning.Machine[versioning.Current] {
+		return versioning.NewSettle(cfg, n)
+	})
 	return err
 }
 

@@ -168,7 +168,7 @@ func TestNodesFindEachOtherByMulticast(t *testing.T) {
 		t.Errorf("the stranger knows %d members", len(n))
 	}
 	soon(t, "the stranger's packets are counted", func() bool {
-		k, _ := a.Beacons()
+		k := a.Beacons()
 		return k.Strange > 0 && k.Taken > 0
 	})
 }

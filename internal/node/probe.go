@@ -9,26 +9,10 @@ import (
 // probe reports which of the requested objects and prefixes have records on a backend. The backend must meet the same
 // conditions as for a listing.
 func (rs *replicaService) probe(in *mesh.Incoming, m *wire.Probe) {
-	rs.traceArrival(in, &m.Target)
-	find := rs.quorumBackend
-	if m.Partial {
-		find = rs.partialBackend
-	}
-	b := find(in, &m.Target, nil)
-	if b == nil {
-		return
-	}
-	found, err := findRecords(b, m)
-	// Check again, because the backend may have given up or swept records meanwhile.
-	if find(in, &m.Target, nil) == nil || rs.refusesBucket(in, &m.Target, m.Bucket) {
-		return
-	}
-	if err != nil {
-		in.Fail(err)
-		return
-	}
-	reply := wire.Verdicts{Epoch: m.Epoch, Yes: found}
-	in.Reply(reply.Append(nil), nil)
+	rs.serveScan(in, &m.Target, m.Bucket, m.Partial, func(b *store.Backend) ([]byte, error) {
+		found, err := findRecords(b, m)
+		return (&wire.Verdicts{Epoch: m.Epoch, Yes: found}).Append(nil), err
+	})
 }
 
 func findRecords(b *store.Backend, m *wire.Probe) (found []bool, _ error) {

@@ -204,7 +204,7 @@ func TestLogsFollowTheRightsOfTheirOwner(t *testing.T) {
 			d.wantOutcome(source, "denied")
 			d.want(d.do("DELETE", "/"+bucket+"?policy", ""), 204, "")
 		}
-		d.check(u.SetRights(ctx, name, rights.Rights{}))
+		d.check(u.Change(ctx, name, func(a *account.Access) { a.Rights = rights.Rights{} }))
 		d.wantOutcome(source, "denied")
 
 		d.check(u.Remove(ctx, name))

@@ -206,15 +206,9 @@ func (f *FileSystemReader) finish(header []byte) error {
 }
 
 // ReadFileSystemFile verifies a whole file and passes every object to the callback each, until the callback returns an
-// error. The callback may keep the data. The returned reader describes the file. The data of an encrypted object
-// consists of zeros.
-func ReadFileSystemFile(fs vfs.FS, dir, name string, each func(key string, data []byte) error) (*FileSystemReader, error) {
-	return ReadFileSystemFileWith(fs, dir, name, nil, func(key string, data []byte, _ string) error { return each(key, data) })
-}
-
-// ReadFileSystemFileWith is like [ReadFileSystemFile], but decrypts encrypted objects unless unwrap is nil.
-// The callback also receives the name of the object's master key, or "".
-func ReadFileSystemFileWith(fs vfs.FS, dir, name string, unwrap UnwrapFunc, each func(key string, data []byte, sealedWith string) error) (*FileSystemReader, error) {
+// error. The callback may keep the data, and also receives the name of the object's master key, or "". If unwrap is nil,
+// the data of an encrypted object consists of zeros. The returned reader describes the file.
+func ReadFileSystemFile(fs vfs.FS, dir, name string, unwrap UnwrapFunc, each func(key string, data []byte, sealedWith string) error) (*FileSystemReader, error) {
 	file, err := fs.Open(fs.PathJoin(dir, name))
 	if err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ func TestFileSystemFileIsWhatWasWritten(t *testing.T) {
 	}
 	f := writeObjects(t, fs, want)
 	got := map[string][]byte{}
-	r, err := ReadFileSystemFile(fs, "/", f.Name, func(key string, data []byte) error {
+	r, err := ReadFileSystemFile(fs, "/", f.Name, nil, func(key string, data []byte, _ string) error {
 		got[key] = data
 		return nil
 	})

@@ -72,7 +72,7 @@ func Outline(frame []byte) *record.Record {
 	return r
 }
 
-// SalvageFileSystem is like [ReadFileSystemFileWith] for a damaged file. It passes the complete objects to the callback
+// SalvageFileSystem is like [ReadFileSystemFile] for a damaged file. It passes the complete objects to the callback
 // each, and reports the gaps and the incomplete objects to the callback lost. size is the size of the intact file.
 func SalvageFileSystem(file io.ReaderAt, size int64, unwrap UnwrapFunc, each func(key string, data []byte, sealedWith string) error, lost func(error)) error {
 	s := objectSalvager{reader: Reader{Unwrap: unwrap}, each: each, lost: lost}

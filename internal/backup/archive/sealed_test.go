@@ -94,11 +94,11 @@ func TestSealedObjectsVerifyWithoutKeysAndOpenWithThem(t *testing.T) {
 	if b, err := vfs.ReadFile(fs, "/"+f.Name, 2*foci.MaxPayload); err != nil || bytes.Contains(b, []byte("secret")) {
 		t.Errorf("the file has plain text, or cannot be read: %v", err)
 	}
-	if r, err := ReadFileSystemFile(fs, "/", f.Name, func(string, []byte) error { return nil }); err != nil || r.File != f {
+	if r, err := ReadFileSystemFile(fs, "/", f.Name, nil, func(string, []byte, string) error { return nil }); err != nil || r.File != f {
 		t.Errorf("without keys: %+v, %v, want %+v", r, err, f)
 	}
 	got := map[string]string{}
-	_, err := ReadFileSystemFileWith(fs, "/", f.Name, testUnwrap, func(key string, data []byte, sealedWith string) error {
+	_, err := ReadFileSystemFile(fs, "/", f.Name, testUnwrap, func(key string, data []byte, sealedWith string) error {
 		got[key] = sealedWith + ":" + string(data)
 		return nil
 	})

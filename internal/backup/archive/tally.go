@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"maps"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
@@ -90,9 +91,7 @@ func (t *tally) add(r *record.Record) error {
 		t.object, t.version = r.ID, foci.Version{}
 		t.counts.Objects++
 	}
-	for id, u := range t.unassigned {
-		t.current[id] = u
-	}
+	maps.Copy(t.current, t.unassigned)
 	clear(t.unassigned)
 	if !t.version.Less(r.Version) {
 		return foci.Errorf(foci.Corrupt, "version %v of %v is out of order", r.Version, r.Name)

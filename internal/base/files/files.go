@@ -35,12 +35,18 @@ func (system) Stat(name string) (fs.FileInfo, error) { return os.Stat(name) }
 func (system) WriteFile(name string, data []byte) error {
 	return replace(name, data, func() (*os.File, error) {
 		return os.OpenFile(name+".tmp", os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o666)
-	})
+	}, "")
 }
 
 func (system) WriteSecret(name string, data []byte) error {
+	return WriteSecretLike(name, "", data)
+}
+
+// WriteSecretLike writes a secret file atomically and durably. The file gets the owner and the permissions of the file model,
+// if that exists, so that a node can still read a file that root has changed.
+func WriteSecretLike(name, model string, data []byte) error {
 	name = resolved(name)
-	return replace(name, data, func() (*os.File, error) { return privateTempFor(name) })
+	return replace(name, data, func() (*os.File, error) { return privateTempFor(name) }, model)
 }
 
 func (system) CheckReplaceable(name string) error {
@@ -63,13 +69,16 @@ func privateTempFor(name string) (*os.File, error) {
 	return CreatePrivateTemp(filepath.Dir(name), filepath.Base(name)+".*.tmp")
 }
 
-// replace writes a temporary file and renames it to name.
-func replace(name string, data []byte, create func() (*os.File, error)) error {
+// replace writes a temporary file and renames it to name. The argument model is as in [WriteSecretLike], and may be empty.
+func replace(name string, data []byte, create func() (*os.File, error), model string) error {
 	f, err := create()
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(data)
+	if old, statErr := os.Stat(model); err == nil && statErr == nil {
+		err = copyOwner(f, old)
+	}
 	if err == nil {
 		err = f.Sync()
 	}

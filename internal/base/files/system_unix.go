@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"syscall"
 )
 
 // SyncDir makes creations, renames and removals in a directory durable.
@@ -34,4 +35,14 @@ func Exposed(f fs.File, name string) (*Exposure, error) {
 		return nil, err
 	}
 	return &Exposure{Detail: fmt.Sprintf("mode %#o", info.Mode().Perm()), Fix: "chmod 600 " + name}, nil
+}
+
+// copyOwner gives f the owner, group and permissions of another file.
+func copyOwner(f *os.File, from os.FileInfo) error {
+	if s, ok := from.Sys().(*syscall.Stat_t); ok {
+		if err := f.Chown(int(s.Uid), int(s.Gid)); err != nil {
+			return err
+		}
+	}
+	return f.Chmod(from.Mode().Perm())
 }

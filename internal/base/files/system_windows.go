@@ -128,3 +128,6 @@ func open(name string, access uint32, security *windows.SecurityAttributes, disp
 	}
 	return os.NewFile(uintptr(handle), name), nil
 }
+
+// copyOwner does nothing, so that the file keeps its private access control list.
+func copyOwner(*os.File, os.FileInfo) error { return nil }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -43,10 +42,7 @@ func Groups(all []uint) (groups []foci.Group, err error) {
 // Create creates a bucket for an administrator; see [client.Session.MakeBucket]. It fails with Invalid if the bucket exists.
 func Create(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
 	s := cl.Session(client.SessionOptions{})
-	if mayPrecedeRestore(ctx, s, name, &o) {
-		return createWithoutMarker(ctx, s, name, o)
-	}
-	_, err := s.MakeBucket(ctx, name, client.BucketSpec{BucketOptions: o, AdminsPublish: true})
+	_, err := s.MakeBucket(ctx, name, client.BucketSpec{BucketOptions: o, AdminsPublish: true, Unmarked: mayPrecedeRestore(ctx, s, name, &o)})
 	if e := cl.Bucket(name).Export; e != nil && errors.Is(err, client.ErrBucketExists) {
 		return foci.Errorf(foci.Invalid, "bucket %s: the bucket already exists, as an export of file system %s", name, e.FileSystem)
 	}
@@ -56,13 +52,13 @@ func Create(ctx context.Context, cl *client.Client, name string, o client.Bucket
 	return err
 }
 
-// mayPrecedeRestore reports whether a new bucket may only choose the placement for the restore of a whole cluster. Such a
+// mayPrecedeRestore reports whether a new bucket may only choose options for the restore of a whole cluster. Such a
 // restore needs a cluster without markers, because the restored jobs and settings refer to the backup's markers.
 func mayPrecedeRestore(ctx context.Context, s *client.Session, name string, o *client.BucketOptions) bool {
 	l := peer.Of(s.Client()).Layout()
 	_, isListed := l.Buckets[name]
-	isPlaced := len(o.Groups) > 0 || o.Replicas != 0 || o.Erasure != ""
-	if !isPlaced || isListed || o.DryRun || o.ObjectLock != nil || rights.IsReserved(name) {
+	hasOptions := o.HasPlacement() || o.Retention != nil || o.Compression != "" || o.Encryption != nil
+	if !hasOptions || isListed || o.DryRun || o.ObjectLock != nil || rights.IsReserved(name) {
 		return false
 	}
 	markers, err := s.ListPage(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Marker, Limit: 1, Removed: true})
@@ -71,18 +67,6 @@ func mayPrecedeRestore(ctx context.Context, s *client.Session, name string, o *c
 	}
 	keys, err := s.ListPage(ctx, name, client.ListOptions{Limit: 1, Removed: true})
 	return err == nil && len(keys.Items) == 0
-}
-
-// createWithoutMarker creates a bucket with one change of the layout, and then stores who may publish it.
-func createWithoutMarker(ctx context.Context, s *client.Session, name string, o client.BucketOptions) error {
-	if err := s.Client().CreateBucket(ctx, name, o); err != nil {
-		return err
-	}
-	who := strings.NewReader(reserved.AdminsPublish)
-	if _, err := s.Put(ctx, reserved.Name(reserved.Publishing, name), who, who.Size(), client.PutOptions{}); err != nil {
-		return fmt.Errorf("bucket %s was created, but its writers may still publish it; set its publishers to admins: %w", name, err)
-	}
-	return nil
 }
 
 // WithoutDefaults clears the placement and the compression if they only repeat the cluster's defaults, so that the bucket

@@ -19,7 +19,8 @@ func Preview(cl *client.Client, name string, o *client.BucketOptions) client.Buc
 	if len(p.Groups) > 0 {
 		b.Groups, b.FixedReplicas, b.Automatic = p.Groups, o.Replicas > 0, l.IsAutomatic() && len(o.Groups) == 0
 	}
-	if b.Erasure = nil; p.IsCoded() {
+	b.Erasure = nil
+	if p.IsCoded() {
 		size := cmp.Or(o.ErasureMinSize, int64(erasure.DefaultMinSize(p.Code, o.FileSystem)))
 		b.Erasure = &client.BucketErasure{Code: p.Code.String(), State: "coding", MinSize: size}
 	}

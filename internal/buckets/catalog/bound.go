@@ -3,9 +3,7 @@ package catalog
 import (
 	"context"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
 // Bound returns a variant of d that is tied to one bucket. A later bucket of the same name does not inherit the
@@ -13,16 +11,6 @@ import (
 func Bound(d Document) *Document {
 	d.bound = true
 	return &d
-}
-
-// markerVersion returns the version with which a bucket's marker was written, or zero if the bucket has no marker. The
-// version from Stat would also change when a compare-and-set stores the marker again without changing it.
-func (c *Catalog) markerVersion(ctx context.Context, bucket string) (foci.Version, error) {
-	o, err := c.session.StatChange(ctx, reserved.Bucket, client.Change{Key: bucketPrefix + bucket})
-	if err != nil || !o.Exists {
-		return foci.Version{}, err
-	}
-	return o.Newest, nil
 }
 
 // isLeftover reports whether the record of a bound setting belongs to a removed bucket. That is the case if the record

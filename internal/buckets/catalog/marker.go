@@ -2,11 +2,13 @@ package catalog
 
 import (
 	"context"
+
+	"github.com/foci-store/foci/internal/remote/job"
 )
 
 // Marker returns a text that distinguishes a bucket from other buckets of the same name, or "" if the bucket has no marker.
 func (c *Catalog) Marker(ctx context.Context, bucket string) (string, error) {
-	v, err := c.markerVersion(ctx, bucket)
+	v, err := job.Store{Session: c.session}.Marker(ctx, bucket)
 	if err != nil || v.IsZero() {
 		return "", err
 	}

@@ -92,7 +92,7 @@ func (c *Catalog) store(ctx context.Context, bucket string, d *Document, text []
 	}
 	o.Meta = client.Meta([]byte(meta))
 	if d.bound {
-		marker, err := c.markerVersion(ctx, bucket)
+		marker, err := job.Store{Session: c.session}.Marker(ctx, bucket)
 		if err != nil {
 			return err
 		}

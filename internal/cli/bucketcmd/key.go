@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -118,38 +117,10 @@ func addMasterKey(path, name string, next bool) (keyring.ID, error) {
 	if err != nil {
 		return keyring.ID{}, err
 	}
-	if err := ReplaceSecret(path, text); err != nil {
+	if err := files.WriteSecretLike(path, path, text); err != nil {
 		return keyring.ID{}, &foci.Error{Kind: foci.ReadOnly, Where: path, Msg: "cannot be written", Err: vfs.Cause(err)}
 	}
 	return all.List()[0].Fingerprint, nil
-}
-
-// ReplaceSecret writes a secret file atomically and durably. An existing file keeps its owner and permissions,
-// so that a node can still read a file that root has changed.
-func ReplaceSecret(path string, text []byte) error { return WriteSecretLike(path, path, text) }
-
-// WriteSecretLike is like [ReplaceSecret], but takes the owner and the permissions from the file that the model
-// argument names.
-func WriteSecretLike(path, model string, text []byte) error {
-	if real, err := filepath.EvalSymlinks(path); err == nil {
-		path = real
-	}
-	f, err := files.CreatePrivateTemp(filepath.Dir(path), filepath.Base(path)+".*.tmp")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	if old, statErr := os.Stat(model); err == nil && statErr == nil {
-		err = copyOwner(f, old)
-	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name()) // best-effort cleanup
-		return err
-	}
-	return files.SyncDir(filepath.Dir(path))
 }
 
 func keyList(a *command.App) *cobra.Command {

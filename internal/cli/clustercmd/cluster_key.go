@@ -17,7 +17,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/base/wait"
-	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node/identity"
@@ -121,7 +120,7 @@ func readClusterKeys(path string) ([]auth.Key, error) {
 }
 
 func replaceKeyFile(path string, text []byte) error {
-	if err := bucketcmd.ReplaceSecret(path, text); err != nil {
+	if err := files.WriteSecretLike(path, path, text); err != nil {
 		return &foci.Error{Kind: foci.ReadOnly, Where: path, Msg: "cannot be written", Err: vfs.Cause(err)}
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cli/bucketcmd"
+	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node/identity"
@@ -75,7 +75,7 @@ func signsWith(nodes []peer.NodeStatus, key auth.Key) bool {
 
 // write replaces a file. The file gets the owner of the cluster key, so that the node can read what root has written.
 func (f *nodeFiles) write(path string, text []byte) error {
-	if err := bucketcmd.WriteSecretLike(path, f.Path, text); err != nil {
+	if err := files.WriteSecretLike(path, f.Path, text); err != nil {
 		return &foci.Error{Kind: foci.ReadOnly, Where: path, Msg: "cannot be written", Err: vfs.Cause(err), Fix: "run the command as root or as the node's user"}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -178,9 +179,7 @@ func flows(p *peer.ProcessStatus[report.TxnStatus], names map[foci.NodeID]string
 		}
 	}
 	list := make([]*sum, 0, len(sums))
-	for _, s := range sums {
-		list = append(list, s)
-	}
+	list = slices.AppendSeq(list, maps.Values(sums))
 	slices.SortFunc(list, func(a, b *sum) int { return cmp.Compare(b.oldest, a.oldest) })
 	var rows [][]string
 	for _, s := range list {

@@ -131,7 +131,8 @@ func mirrorAdd(a *command.App) *cobra.Command {
 		if d.Destination, d.Spec.Bucket, err = parseMirrorTarget(args[1], d.Bucket); err != nil {
 			return command.Usage(err)
 		}
-		if d.Name = cmp.Or(name, d.Bucket); c.Flags().Changed("interval") {
+		d.Name = cmp.Or(name, d.Bucket)
+		if c.Flags().Changed("interval") {
 			d.Interval = max(o.interval, 1) // Zero would select the default.
 		}
 		return withMirrors(c, r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {

@@ -16,6 +16,7 @@ package bucketusage
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"slices"
 
@@ -278,9 +279,7 @@ func (r *Round) Part(b foci.BackendID, bucket string) (record.Usage, bool) {
 // Names returns the sorted names of the buckets for which some backend has reported counters.
 func (r *Round) Names() (names []string) {
 	for _, g := range r.groups {
-		for name := range g.buckets {
-			names = append(names, name)
-		}
+		names = slices.AppendSeq(names, maps.Keys(g.buckets))
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

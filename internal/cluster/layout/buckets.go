@@ -69,16 +69,6 @@ func (bs Buckets) HasErasure() bool {
 	return false
 }
 
-// HasFileSystems reports whether a bucket holds a file system, or is being created for one.
-func (bs Buckets) HasFileSystems() bool {
-	for _, b := range bs {
-		if b.FileSystem || b.Creating != nil && b.Creating.FileSystem {
-			return true
-		}
-	}
-	return false
-}
-
 // SchemeOf returns the erasure coding of a bucket, or nil if the bucket is replicated.
 func (bs Buckets) SchemeOf(bucket string) *erasure.Scheme {
 	if e := bs.ErasureOf(bucket); e != nil {

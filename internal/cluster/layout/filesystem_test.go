@@ -29,7 +29,7 @@ func TestFileSystemMark(t *testing.T) {
 				t.Errorf("removal as an ordinary bucket: %v", err)
 			}
 			s.step(s.now.EditBuckets().RemoveBucket("home"))
-			if after := snapshot(t, s.now); after.HasFileSystems() || len(after.HistoryLimits()) > 0 || after.OwnedSince(1<<63) != after.Epoch {
+			if after := snapshot(t, s.now); after.Buckets["home"].FileSystem || len(after.HistoryLimits()) > 0 || after.OwnedSince(1<<63) != after.Epoch {
 				t.Fatalf("after the removal: %+v, epochs are stale below %d", after.Buckets, after.OwnedSince(1<<63))
 			}
 			if err := s.now.CheckRemoval("home", true); !errors.Is(err, foci.NotFound) {

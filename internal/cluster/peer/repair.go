@@ -115,16 +115,27 @@ func (p *Peer) GroupReachable(g foci.Group) bool {
 	return l != nil && slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g && p.paths.IsUp(b.Node) })
 }
 
+// ResultMachine is an operation that ends with a result.
+type ResultMachine[T any] interface {
+	quorum.Machine
+	Result() (T, error)
+}
+
+// RunOn runs an operation on an object as recovery traffic, and returns its result.
+func RunOn[T any, M ResultMachine[T]](ctx context.Context, p *Peer, n foci.Name, level foci.Level, timeout time.Duration, create func(quorum.Config, foci.ID) M) (result T, err error) {
+	id := foci.ObjectID(n)
+	cfg, err := p.Config(n.Bucket, id, level, p.Now()+timeout)
+	if err != nil {
+		return result, err
+	}
+	m := create(cfg, id)
+	p.RunAndWait(ctx, m, oprunner.Op{ID: id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline})
+	return m.Result()
+}
+
 // Exists reports whether an object exists, using a quorum read.
 func (p *Peer) Exists(ctx context.Context, n foci.Name, timeout time.Duration) (bool, error) {
-	id := foci.ObjectID(n)
-	cfg, err := p.Config(n.Bucket, id, foci.Quorum, p.Now()+timeout)
-	if err != nil {
-		return false, err
-	}
-	r := quorum.NewStat(cfg, id)
-	p.RunAndWait(ctx, r, oprunner.Op{ID: id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline})
-	found, err := r.Result()
+	found, err := RunOn(ctx, p, n, foci.Quorum, timeout, quorum.NewStat)
 	return found.ReplicaState.Exists(), err
 }
 

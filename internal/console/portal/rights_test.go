@@ -261,7 +261,7 @@ func testShareLink(t *testing.T, s *site) {
 		t.Errorf("the download is not in a sandbox: %v", shared)
 	}
 	s.awaitAudit(t, `"object.share"`, `"principal":"client/sam"`, `"key":"a b"`)
-	check(t, s.users.SetRights(t.Context(), "sam", rights.Rights{}))
+	check(t, s.users.Change(t.Context(), "sam", func(a *account.Access) { a.Rights = rights.Rights{} }))
 	s.expireCaches()
 	download().want(http.StatusForbidden)
 }

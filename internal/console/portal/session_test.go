@@ -73,7 +73,7 @@ func testRevocation(t *testing.T, s *site) {
 	s.denied.Store(rights.Client("denied"), true)
 	check(t, s.users.RemoveKey(ctx, "keyed", "app"))
 	s.addUser(t, "derived", "")
-	check(t, s.users.SetRights(ctx, "demoted", must(rights.Parse("own=r"))))
+	check(t, s.users.Change(ctx, "demoted", func(a *account.Access) { a.Rights = must(rights.Parse("own=r")) }))
 	for _, updates := range streams {
 		updates.awaitEnd()
 	}

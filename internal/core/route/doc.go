@@ -20,6 +20,6 @@
 //     Pass the valid entries to [Routes.Merge], and its result to [Spread.Learned].
 //  4. Call [Routes.Want] for each changed node, and dial or close its link.
 //  5. Send the messages that [Spread.Flush] returns, and call [Spread.Finished] for each.
-//  6. Periodically send [Routes.Digest] to a [Spread.Partner]. The partner responds with
+//  6. Periodically send [Routes.Digest] to a random peer of [Spread.Up]. The partner responds with
 //     [Routes.Versions], and [Routes.Compare] returns the entries to exchange.
 package route

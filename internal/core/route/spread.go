@@ -151,14 +151,6 @@ func (s *Spread) randomPeers(about, from foci.NodeID, random func(n int) int) []
 	return out
 }
 
-// Partner returns a random peer to compare digests with, or false if no peer is up.
-func (s *Spread) Partner(random func(n int) int) (foci.NodeID, bool) {
-	if len(s.up) == 0 {
-		return foci.NodeID{}, false
-	}
-	return s.up[random(len(s.up))], true
-}
-
 // Up returns the reachable peers.
 func (s *Spread) Up() []foci.NodeID { return slices.Clone(s.up) }
 

@@ -143,3 +143,11 @@ func TestSlowPeerIsToldLittle(t *testing.T) {
 		t.Error("not told that we leave")
 	}
 }
+
+// Partner returns a random peer to compare digests with, or false if no peer is up.
+func (s *Spread) Partner(random func(n int) int) (foci.NodeID, bool) {
+	if len(s.up) == 0 {
+		return foci.NodeID{}, false
+	}
+	return s.up[random(len(s.up))], true
+}

@@ -27,7 +27,7 @@ func testKeyRights(t *testing.T, r *rig) {
 	if c.Name != "ann" || c.Identity.Key != "narrow" || !c.Restricted() || c.Within(rights.Read, "photos") || !c.Within(rights.Write, "music") || r.client(wide).Restricted() {
 		t.Errorf("the key's client is %+v", c)
 	}
-	check(t, r.SetRights(ctx, "ann", r.rights("music=w")))
+	check(t, r.Change(ctx, "ann", func(a *Access) { a.Rights = r.rights("music=w") }))
 	wantRights(t, r.client(narrow), "music=w")
 	if bytes.Contains(r.readRecord(reserved.AccessKeys+"ann"), []byte(narrow.SecretKey)) {
 		t.Error("the record has the secret in plain text")
@@ -201,7 +201,7 @@ func testPreviousSecretWithoutEnd(t *testing.T, r *rig) {
 	r.writeRecord(reserved.Users+"rita", must(json.Marshal(u))(t))
 	login := r.client(previous)
 	session := r.issue(login, SessionRequest{})
-	check(t, r.SetRights(t.Context(), "rita", r.rights("*=r")))
+	check(t, r.Change(t.Context(), "rita", func(a *Access) { a.Rights = r.rights("*=r") }))
 
 	r.now = r.now.Add(10 * time.Minute)
 	wantError(t, errorOf(r.authenticate(previous)), ErrWrongSecret, "")
@@ -225,7 +225,7 @@ func testAuthenticate(t *testing.T, r *rig) {
 	wantError(t, errorOf(r.Resolve(ctx, session.Client.Identity, r.now)), ErrBadToken, "")
 
 	check(t, r.Renew(ctx, "finn", NewSecret(), Rotation{PreviousEnd: time.Now().Add(time.Hour)}))
-	check(t, r.SetRights(ctx, "finn", r.rights("*=rw")))
+	check(t, r.Change(ctx, "finn", func(a *Access) { a.Rights = r.rights("*=rw") }))
 	wantError(t, errorOf(r.Resolve(ctx, old.Identity, r.later())), ErrRevoked, "secret key was replaced")
 	wantRights(t, must(r.Resolve(ctx, current.Identity, r.later()))(t), "*=rw")
 	wantRights(t, must(r.session(session))(t), "*=r")

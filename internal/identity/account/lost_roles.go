@@ -219,15 +219,5 @@ func (r resolver) lostRoles(ctx context.Context, id Identity) (lost []string, er
 
 // removeHistories deletes the histories of all people from a provider that was removed.
 func (u Users) removeHistories(ctx context.Context, provider string) error {
-	prefix := personPrefix + provider + "."
-	people := table.New[history](u.Session, reserved.Bucket, reserved.People+prefix)
-	for hash, err := range people.Keys(ctx, "") {
-		if err == nil {
-			err = people.Delete(ctx, hash)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return table.New[history](u.Session, reserved.Bucket, reserved.People+personPrefix+provider+".").Clear(ctx)
 }

@@ -72,9 +72,7 @@ type resolver struct {
 func load[V any](ctx context.Context, r resolver, cache *ttlcache.Map[V], name string, get func(context.Context, string) (V, error)) (V, error) {
 	read := func(ctx context.Context) (V, error) {
 		v, err := get(ctx, name)
-		if foci.KindOf(err) == foci.NotFound {
-			err = nil
-		}
+		err = foci.Except(err, foci.NotFound)
 		return v, err
 	}
 	if !r.fresh {

@@ -19,7 +19,7 @@ func testDisabledUser(t *testing.T, r *rig) {
 	own, inRole := r.issue(user, SessionRequest{}), r.issue(user, SessionRequest{Role: "paused"})
 	for _, disabled := range []bool{true, false} {
 		check(t, r.Change(ctx, "paused", func(a *Access) { a.Disabled = disabled }))
-		check(t, r.SetRights(ctx, "paused", rights.Data())) // Other changes keep the setting.
+		check(t, r.Change(ctx, "paused", func(a *Access) { a.Rights = rights.Data() })) // Other changes keep the setting.
 		for kind, err := range map[string]error{
 			"secret": errorOf(r.authenticate(pair)), "key": errorOf(r.authenticate(key)),
 			"session": errorOf(r.session(own)), "role": errorOf(r.session(inRole)),

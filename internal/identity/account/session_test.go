@@ -41,7 +41,7 @@ func testAlteredToken(t *testing.T, r *rig) {
 
 func testSessionRights(t *testing.T, r *rig) {
 	s := r.issue(r.client(r.addUser("ida", "*=r,photos=rw")), SessionRequest{Role: SelfRole, Policy: []byte("first")})
-	check(t, r.SetRights(t.Context(), "ida", r.rights("photos=w,music=rw,admin")))
+	check(t, r.Change(t.Context(), "ida", func(a *Access) { a.Rights = r.rights("photos=w,music=rw,admin") }))
 	c := must(r.session(s))(t)
 	wantRights(t, c, "music=r,photos=w")
 

@@ -159,17 +159,6 @@ func (u Users) seal(ctx context.Context, purpose, secret string, m Import) (Secr
 	return sealing.Seal(ctx, u.Session, purpose, []byte(secret))
 }
 
-// SetRights replaces a user's rights, and keeps the user's secrets and policies.
-func (u Users) SetRights(ctx context.Context, name string, r rights.Rights) error {
-	user, version, err := u.existing(ctx, name)
-	if err != nil {
-		return err
-	}
-	user.Rights = r.String()
-	user.Import.noteChange()
-	return u.write(ctx, user, version)
-}
-
 // Find returns a user's record. It fails with NotFound if the user does not exist.
 func (u Users) Find(ctx context.Context, name string) (*User, error) {
 	user, _, err := u.existing(ctx, name)

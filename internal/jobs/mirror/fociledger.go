@@ -2,14 +2,11 @@ package mirror
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"slices"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -108,17 +105,7 @@ func orMoved(err error) error {
 
 // RemoveLedger removes the records of a mirror. Call it after the mirror has been removed.
 func RemoveLedger(ctx context.Context, s *client.Session, spec Spec) error {
-	eg, removing := errgroup.WithContext(ctx)
-	eg.SetLimit(64)
-	var listed error
-	pages := ledger{s, spec.ID}.table()
-	for key, err := range pages.Keys(removing, "") {
-		if listed = cmp.Or(err, context.Cause(removing)); listed != nil {
-			break
-		}
-		eg.Go(func() error { return pages.Delete(removing, key) })
-	}
-	return cmp.Or(eg.Wait(), listed)
+	return ledger{s, spec.ID}.table().Clear(ctx)
 }
 
 // recorded returns the ledger's entry for a version of the destination, or nil if the mirror did not write the version.

@@ -94,9 +94,7 @@ type poller struct {
 // refresh reads the definitions if they have changed. After an error, the jobs continue as they were.
 func (p *poller) refresh(ctx context.Context) {
 	info, err := p.store.Session.Stat(ctx, job.Definitions)
-	if foci.KindOf(err) == foci.NotFound {
-		err = nil
-	}
+	err = foci.Except(err, foci.NotFound)
 	changed := err == nil && info.Version != p.version
 	if changed {
 		var jobs []job.Job

@@ -250,8 +250,5 @@ func (v *converter) report(ctx context.Context, buckets []string, isCurrent func
 
 // adopt waits for the writes of older layouts, so that a sweep sees them.
 func (v *converter) adopt(l *layout.Snapshot) error {
-	if err := v.b.Adopt(l.Epoch, l.OwnedSince); err != nil && foci.KindOf(err) != foci.ReadOnly {
-		return err
-	}
-	return nil
+	return foci.Except(v.b.Adopt(l.Epoch, l.OwnedSince), foci.ReadOnly)
 }

@@ -90,6 +90,7 @@ func (b *bucketChange) planCreation(ctx context.Context, groups []foci.Group) er
 	if spec.Erasure == off && groups == nil && bucketlayout.DefaultErasureOf(cl) == nil {
 		spec.Erasure = "" // A bucket with the default placement needs no entry in the layout.
 	}
+	hasOptions := spec.HasPlacement() || spec.Retention != nil
 	trial := spec // The plan's other steps validate the remaining settings, and name the field at fault.
 	trial.DryRun = true
 	b.add(preparing, func(ctx context.Context) error {
@@ -101,20 +102,16 @@ func (b *bucketChange) planCreation(ctx context.Context, groups []foci.Group) er
 		switch _, err := b.p.session.MakeBucket(ctx, b.name, spec); {
 		case !errors.Is(err, client.ErrBucketExists):
 			return err
-		case b.p.partial || hasPlacement(&spec):
+		case b.p.partial || hasOptions:
 			return errExists(b.id)
 		}
 		return nil
 	})
-	if err := b.p.warnAboutGrants(ctx, b.entry); err != nil || !hasPlacement(&spec) {
+	if err := b.p.warnAboutGrants(ctx, b.entry); err != nil || !hasOptions {
 		return err
 	}
 	_, err := b.p.session.MakeBucket(ctx, b.name, trial)
 	return b.fail("", err)
-}
-
-func hasPlacement(s *client.BucketSpec) bool {
-	return s.Groups != nil || s.Replicas != 0 || s.Retention != nil || s.ErasureMinSize != 0 || s.Erasure != ""
 }
 
 // addSettings adds the validated settings of a new bucket to its specification.

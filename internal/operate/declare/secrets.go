@@ -236,14 +236,5 @@ func (p *Plan) storeDigestKey(ctx context.Context, s *client.Session) error {
 
 // forgetSecrets drops the digests of a resource that has been removed.
 func (p *Plan) forgetSecrets(ctx context.Context, i id) error {
-	sums := table.New[[]byte](p.session, reserved.Bucket, sumPrefix+slotPrefix(i))
-	for setting, err := range sums.Keys(ctx, "") {
-		if err == nil {
-			err = sums.Delete(ctx, setting)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return table.New[[]byte](p.session, reserved.Bucket, sumPrefix+slotPrefix(i)).Clear(ctx)
 }

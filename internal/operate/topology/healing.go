@@ -152,22 +152,18 @@ func healingStateOf(l *layout.Snapshot, id foci.BackendID) string {
 	return ""
 }
 
-// HealingChange changes the settings in a [HealingPolicy]. A nil field leaves that setting unchanged.
+// HealingChange changes the settings in a [HealingPolicy]. Turning healing off also cancels its moves that are still
+// copying.
 type HealingChange struct {
-	// Enabled turns healing on or off. Turning healing off also cancels its moves that are still copying.
-	Enabled   *bool
-	DiskDelay *time.Duration
-	NodeDelay *time.Duration
-	Margin    *int
-	Why       string // Why is recorded in the layout history.
+	status.PolicyRequest
+	Why string // Why is recorded in the layout history.
 }
 
 // SetHealing changes the settings of automatic healing, and returns the new settings. After the call, healing also
 // restarts any of its moves that an administrator has canceled. The call needs administrator rights, and may be
 // repeated after any error.
 func SetHealing(ctx context.Context, c *client.Client, ch HealingChange) (HealingPolicy, error) {
-	q := &status.PolicyRequest{Enabled: ch.Enabled, DiskDelay: ch.DiskDelay, NodeDelay: ch.NodeDelay, Margin: ch.Margin}
-	if err := peer.Of(c).ChangeSetting(ctx, &status.ChangeRequest{Healing: q, Why: cmp.Or(ch.Why, peer.DefaultWhy)}); err != nil {
+	if err := peer.Of(c).ChangeSetting(ctx, &status.ChangeRequest{Healing: &ch.PolicyRequest, Why: cmp.Or(ch.Why, peer.DefaultWhy)}); err != nil {
 		return HealingPolicy{}, err
 	}
 	return HealingPolicyOf(c), nil

@@ -17,7 +17,7 @@ func (s Store) Rules(ctx context.Context, bucket string) ([]Job, error) {
 	if all = slices.DeleteFunc(all, func(j Job) bool { return !j.isRuleOf(bucket) }); len(all) == 0 {
 		return nil, err
 	}
-	marker, err := s.marker(ctx, bucket)
+	marker, err := s.Marker(ctx, bucket)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func (j *Job) belongsTo(marker foci.Version) bool { return j.Restored || j.Start
 // other rule covers the writes that begin after EditRules has returned.
 func (s Store) EditRules(ctx context.Context, bucket string, change func(old []Job) ([]Job, error)) error {
 	return s.edit(ctx, func(all []Job) ([]Job, error) {
-		marker, err := s.marker(ctx, bucket)
+		marker, err := s.Marker(ctx, bucket)
 		if err != nil {
 			return nil, err
 		}

@@ -174,7 +174,7 @@ func (s Store) nextStart(ctx context.Context, j *Job) (Start, error) {
 	}
 	for {
 		var err error
-		if start.Marker, err = s.marker(ctx, j.Bucket); err != nil || !start.Marker.IsZero() {
+		if start.Marker, err = s.Marker(ctx, j.Bucket); err != nil || !start.Marker.IsZero() {
 			return start, err
 		}
 		_, err = s.Session.Put(ctx, reserved.Name(reserved.Marker, j.Bucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
@@ -184,9 +184,9 @@ func (s Store) nextStart(ctx context.Context, j *Job) (Start, error) {
 	}
 }
 
-// marker returns the version with which a bucket's marker was written, or zero if the bucket has no marker. It does not
+// Marker returns the version with which a bucket's marker was written, or zero if the bucket has no marker. It does not
 // use Stat, whose version also changes when a compare-and-set only confirms the marker.
-func (s Store) marker(ctx context.Context, bucket string) (foci.Version, error) {
+func (s Store) Marker(ctx context.Context, bucket string) (foci.Version, error) {
 	o, err := s.Session.StatChange(ctx, reserved.Bucket, client.Change{Key: reserved.Marker + bucket})
 	if err != nil || !o.Exists {
 		return foci.Version{}, err
@@ -200,7 +200,7 @@ func (s Store) BucketRemoved(ctx context.Context, j *Job) (bool, error) {
 	if !j.Kind.Traits().Bucket {
 		return false, nil
 	}
-	marker, err := s.marker(ctx, j.Bucket)
+	marker, err := s.Marker(ctx, j.Bucket)
 	return err == nil && marker != j.Start.Marker, err
 }
 

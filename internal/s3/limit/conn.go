@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/base/memory"
+	"github.com/foci-store/foci/internal/transport/frame"
 )
 
 // A client is disconnected if the gateway spends one stall timeout waiting for it, and the client transfers less than
@@ -36,7 +37,9 @@ func (l Listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	if memory.IsScarce() {
-		limitUnsent(conn)
+		// A socket otherwise takes up to 4 MiB for a slow client, which count against the cgroup. The bytes in flight are
+		// not limited, so a distant client keeps its speed.
+		frame.BoundUnsent(conn, minCharge)
 	}
 	return &pacedConn{Conn: conn, stall: l.Stall}, nil
 }

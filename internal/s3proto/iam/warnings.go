@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -242,9 +243,7 @@ const anyValue = "\x00"
 
 // knownActions returns the actions, in lower case and in order, that a predicate selects.
 func (p *parser) knownActions(selects func(action string) bool) (all []string) {
-	for action := range isObjectAction {
-		all = append(all, action)
-	}
+	all = slices.AppendSeq(all, maps.Keys(isObjectAction))
 	if p.identity {
 		all = append(all, strings.ToLower(ListAllBuckets))
 	}

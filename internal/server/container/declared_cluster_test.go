@@ -78,7 +78,7 @@ func TestDeclaredUsers(t *testing.T) {
 		f.apply(declare("docs=r", "first-secret"))
 		f.wantRights("app", "docs=r")
 
-		f.must(f.users.SetRights(ctx, "app", rights.Data()))
+		f.must(f.users.Change(ctx, "app", func(a *account.Access) { a.Rights = rights.Data() }))
 		f.must(f.users.Renew(ctx, "app", "own-secret", account.Rotation{}))
 		_, own := f.user("app")
 		time.Sleep(time.Second) // Their times tell the secrets apart.
@@ -90,7 +90,7 @@ func TestDeclaredUsers(t *testing.T) {
 		if may, renewed := f.user("app"); may != "docs=rw" || !renewed.Equal(own) {
 			t.Errorf("after a change of the declared rights, the user has %q and a secret of %v", may, renewed)
 		}
-		f.must(f.users.SetRights(ctx, "app", rights.Data()))
+		f.must(f.users.Change(ctx, "app", func(a *account.Access) { a.Rights = rights.Data() }))
 		f.apply(declare("docs=rw", "second-secret"))
 		if may, renewed := f.user("app"); may != "*=rw" || renewed.Equal(own) {
 			t.Errorf("after a change of the declared secret, the user has %q and a secret of %v", may, renewed)

@@ -29,6 +29,7 @@ var layers = []layer{
 	{"internal/base/sharelink", 3},
 	{"internal/base/memory", 4},
 	{"internal/base/errno", 1},
+	{"internal/base/sorted", 1},
 	{"internal/base/wait", 1},
 	{"internal/base/ttlcache", 1},
 	{"internal/base", 2},

@@ -23,7 +23,8 @@ func TestUnsent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	BoundUnsent(conn)
+	const maxUnsent = 256 << 10
+	BoundUnsent(conn, maxUnsent)
 	if err := conn.SetWriteDeadline(time.Now().Add(200 * time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}

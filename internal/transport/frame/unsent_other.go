@@ -5,4 +5,4 @@ package frame
 import "net"
 
 // BoundUnsent does nothing on this system.
-func BoundUnsent(net.Conn) {}
+func BoundUnsent(net.Conn, int) {}

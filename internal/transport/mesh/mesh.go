@@ -138,9 +138,7 @@ func (m *Mesh) Peers() []*Link {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := make([]*Link, 0, len(m.links))
-	for _, l := range m.links {
-		all = append(all, l)
-	}
+	all = slices.AppendSeq(all, maps.Values(m.links))
 	return all
 }
 

@@ -104,7 +104,7 @@ func (c *conn) init(cfg *Config, o *handshake.Opened, s side) {
 	c.streams.limit = int(o.Streams)
 	c.sendq.credit = int64(o.Window) * frame.WindowsPer
 	c.credit = int64(cfg.Window) * frame.WindowsPer
-	frame.BoundUnsent(o.Conn)
+	frame.BoundUnsent(o.Conn, maxUnsent)
 }
 
 // Load returns the number of open streams and the bytes of the uncopied
@@ -316,3 +316,8 @@ func (c *conn) Trim() {
 	c.sendq.trim()
 	c.streams.trim()
 }
+
+// maxUnsent limits the unsent bytes that the kernel queues for a connection.
+// By default the kernel queues megabytes, which on a slow path delays pings by
+// seconds and makes the path look broken.
+const maxUnsent = 256 << 10

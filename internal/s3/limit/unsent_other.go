@@ -1,7 +1,0 @@
-//go:build !linux
-
-package limit
-
-import "net"
-
-func limitUnsent(net.Conn) {}
