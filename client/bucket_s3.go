@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
@@ -35,6 +36,9 @@ type s3Records struct {
 
 // maxClearedUploads limits the uploads in one snapshot, and thus its memory.
 const maxClearedUploads = 100_000
+
+// abortsAtOnce limits the uploads that are aborted concurrently. Concurrent aborts share the flushes of the disks.
+const abortsAtOnce = 64
 
 // readS3Records takes a snapshot of a bucket's S3 records. It reads the marker first, because the removal of a bucket
 // deletes the marker last. If the marker is gone, the removed bucket's settings are therefore gone too.
@@ -196,10 +200,19 @@ func (r *s3Records) refuseVersions(msg string) error {
 // written after the snapshot, because they may belong to a new bucket of the same name. The parts of
 // an aborted upload are unreachable and expire by age.
 func (r *s3Records) clear(ctx context.Context) error {
+	eg, aborting := errgroup.WithContext(ctx)
+	eg.SetLimit(abortsAtOnce)
 	for _, key := range r.uploads {
-		if _, err := r.s.Remove(ctx, foci.Name{Bucket: reserved.Bucket, Key: key}); err != nil {
+		eg.Go(func() error {
+			if err := context.Cause(aborting); err != nil {
+				return peer.Canceled(err)
+			}
+			_, err := r.s.Remove(aborting, foci.Name{Bucket: reserved.Bucket, Key: key})
 			return err
-		}
+		})
+	}
+	if err := eg.Wait(); err != nil {
+		return err
 	}
 	if len(r.uploads) == maxClearedUploads {
 		return &foci.Error{Kind: foci.Busy, Where: "bucket " + r.bucket, Msg: "the bucket has more open multipart uploads than one call can abort", Fix: "try again"}

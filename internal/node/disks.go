@@ -108,17 +108,17 @@ func beginLoad(in *mesh.Incoming, b *store.Backend) pace.Request {
 	return b.Device().BeginRequest()
 }
 
-// holdChannel records that a request is about to use a backend's disk on the goroutine that reads the
-// request's channel. If the disk hangs before the hold ends, the channel is closed.
+// holdChannel records that a request is about to use a backend's disk while the request counts against the limits of its
+// channel. If the disk hangs before the hold ends, the channel is closed.
 func (bs *backendSet) holdChannel(in *mesh.Incoming, b *store.Backend) hold {
 	d := bs.diskOf(b)
 	return hold{d, d.Hold(channelHolder{in}), beginLoad(in, b)}
 }
 
-// channelHolder is a request that uses a disk on the goroutine that reads or writes its channel.
+// channelHolder is a request that uses a disk, and meanwhile occupies a part of its channel.
 type channelHolder struct{ in *mesh.Incoming }
 
-// Release closes the channel, whose other requests would wait for the disk too.
+// Release closes the channel, which the requests for a hung disk would otherwise block.
 func (h channelHolder) Release(why error) {
 	h.in.CloseChannel(foci.Errorf(foci.Closed, "the channel was closed because one of its requests is waiting for a hung disk: %v", why))
 }

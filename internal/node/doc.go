@@ -48,10 +48,10 @@
 // Close cancels these goroutines and waits for them through env.tasks. Each backend is opened on a goroutine
 // of its own, which Close abandons if the disk hangs. Only a refill request opens a backend on the request's goroutine.
 //
-// Remote "put", "have", "query", "await" and object lock requests run on the goroutine that reads the channel and
-// block only on disk I/O; the channel is closed if that disk hangs. The same requests from this process get their
-// own goroutines (see [asyncIfLocal]), and so does each slow request. Work that waits for other nodes, such as the
-// check of an object lock, continues on another goroutine.
+// A remote "put" runs on the goroutine that reads the channel, and passes its record to the backend's committer. Every other
+// request that uses a disk gets its own goroutine (see [async]), and so does a put from this process. If the disk hangs
+// during a request that is not marked as slow, the request's channel is closed. Work that waits for other nodes, such as
+// the check of an object lock, continues on another goroutine.
 //
 // # Lock order
 //

@@ -6,11 +6,20 @@ import "github.com/foci-store/foci/internal/transport/mesh"
 // disk would otherwise block the caller, such as an S3 request, before the caller asks the other
 // replicas.
 func asyncIfLocal[M any](handler func(*mesh.Incoming, M)) func(*mesh.Incoming, M) {
+	detached := async(handler)
 	return func(in *mesh.Incoming, m M) {
-		if !in.IsLocal() {
+		if in.IsLocal() {
+			detached(in, m)
+		} else {
 			handler(in, m)
-			return
 		}
+	}
+}
+
+// async returns a handler that serves every request on a new goroutine, because the handler reads from a disk. The
+// goroutine that reads a channel would otherwise use one disk at a time. The channel's limit of requests bounds the goroutines.
+func async[M any](handler func(*mesh.Incoming, M)) func(*mesh.Incoming, M) {
+	return func(in *mesh.Incoming, m M) {
 		go func() {
 			growStack(0)
 			handler(in, m)

@@ -238,13 +238,13 @@ func (n *Node) handlers() []serve.Handler {
 	writes := serve.When(n.layouts.admitsWrite,
 		serve.On(asyncIfLocal(rs.put)), serve.On(rs.prepare), // put.go
 		serve.On(rs.hint), serve.On(rs.unreferenced), serve.On(rs.removed), serve.On(rs.renumber), // repair.go
-		serve.On(asyncIfLocal(rs.objectLock)), // object_lock.go
-		serve.On(rs.referenced),               // manifests.go
+		serve.On(async(rs.objectLock)), // object_lock.go
+		serve.On(rs.referenced),        // manifests.go
 	)
 	return append(writes,
-		serve.On(asyncIfLocal(rs.query)), serve.On(rs.fetch), serve.On(rs.list), serve.On(rs.buckets), serve.On(asyncIfLocal(rs.await)), // get.go
+		serve.On(async(rs.query)), serve.On(rs.fetch), serve.On(rs.list), serve.On(rs.buckets), serve.On(async(rs.await)), // get.go
 		serve.On(rs.versionSet),                                    // version_set.go
-		serve.On(asyncIfLocal(rs.have)),                            // put.go
+		serve.On(async(rs.have)),                                   // put.go
 		serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), // repair.go
 		serve.On(rs.places), serve.On(rs.pullAt), // prefill.go
 		serve.On(rs.inspect),                      // coded.go

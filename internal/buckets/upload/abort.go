@@ -116,12 +116,15 @@ func (s Store) RemoveBucket(ctx context.Context, bucket string, o client.BucketO
 	return aborted, nil
 }
 
+// discardsAtOnce limits the uploads whose parts are freed concurrently.
+const discardsAtOnce = 16
+
 // DiscardAll frees all parts of ended uploads.
 func (s Store) DiscardAll(ctx context.Context, ended []*Upload) error {
+	eg, ctx := errgroup.WithContext(ctx)
+	eg.SetLimit(discardsAtOnce)
 	for _, u := range ended {
-		if err := s.Discard(ctx, u.Name, u.ID, nil); err != nil {
-			return err
-		}
+		eg.Go(func() error { return s.Discard(ctx, u.Name, u.ID, nil) })
 	}
-	return nil
+	return eg.Wait()
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/base/lockorder"
 )
 
-// alarm is the single timer of a [Runner]. It calls onAlarm at the earliest of the times
+// alarm is the single timer of a [lane]. It calls onAlarm at the earliest of the times
 // passed to scheduleBy.
 type alarm struct {
 	now     func() time.Duration

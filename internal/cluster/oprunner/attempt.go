@@ -22,7 +22,7 @@ import (
 // It is never reused, because the mesh, a cancellation or the state machine may
 // refer to it long after the caller has its result.
 type attemptRequest struct {
-	runner     *Runner
+	lane       *lane
 	attempt    *core.Attempt
 	req        mesh.Request
 	body       *payloadReader // nil: the body is in memory, or there is none
@@ -49,8 +49,8 @@ const maxPerAllocation = 3
 // prepare allocates the mesh request for each Send effect; the request's header is encoded
 // later. It also stores a pointer to the request in each Send and Cancel effect, because the
 // attempt's own pointer is cleared when the response is delivered. The caller holds the
-// runner's lock. Once the lock is released, any goroutine may cancel the requests.
-func (r *Runner) prepare(out []core.Effect) {
+// lane's lock. Once the lock is released, any goroutine may cancel the requests.
+func (l *lane) prepare(out []core.Effect) {
 	var requests []attemptRequest
 	var queries []queryRequest
 	for i := range out {
@@ -61,16 +61,16 @@ func (r *Runner) prepare(out []core.Effect) {
 				queries = make([]queryRequest, sends(out[i:]))
 			}
 			v := &queries[0]
-			v.init(r, e.Attempt)
+			v.init(l, e.Attempt)
 			v.attemptRequest.queryReply = &v.queryReply
 			queries = queries[1:]
 		case e.Do == core.Send:
 			if len(requests) == 0 {
 				requests = make([]attemptRequest, sends(out[i:]))
 			}
-			requests[0].init(r, e.Attempt)
+			requests[0].init(l, e.Attempt)
 			requests = requests[1:]
-		case e.Do == core.Answer && e.Op.Reread > 0 && r.machine.Queued(e.Op):
+		case e.Do == core.Answer && e.Op.Reread > 0 && l.machine.Queued(e.Op):
 			e.Op.Ref.(*Running).Payload.expect()
 			continue
 		case e.Do != core.Cancel:
@@ -90,8 +90,8 @@ func sends(out []core.Effect) (n int) {
 	return min(n, maxPerAllocation)
 }
 
-func (s *attemptRequest) init(r *Runner, a *core.Attempt) {
-	s.runner, s.attempt, a.Ref = r, a, s
+func (s *attemptRequest) init(l *lane, a *core.Attempt) {
+	s.lane, s.attempt, a.Ref = l, a, s
 	s.req.Class, s.req.Method, s.req.Body, s.req.Avoid = a.Op.Class, a.Method, a.Body, link.Conn(a.Avoid)
 	s.req.Sums = a.Op.Ref.(*Running).Payload.sumsOf(a.Body)
 	if a.Reread {
@@ -114,10 +114,10 @@ func channel(a *core.Attempt) txn.Channel {
 
 // send gives the request to the mesh.
 func (s *attemptRequest) send() {
-	r, a := s.runner, s.attempt
+	l, a := s.lane, s.attempt
 	s.req.Header = s.header()
-	r.traceAttempt(a)
-	if err := r.cfg.Paths.Send(a, &s.req); err != nil {
+	l.traceAttempt(a)
+	if err := l.cfg.Paths.Send(a, &s.req); err != nil {
 		s.deliver(&txn.Delivery{AttemptOutcome: txn.NotSent, Err: err}, nil)
 		return
 	}
@@ -129,9 +129,9 @@ func (s *attemptRequest) send() {
 	if a.Long() {
 		_, others = s.req.Moved()
 	}
-	r.mu.Lock()
-	r.machine.Sent(a, txn.Channel(ch), table, others)
-	r.mu.Unlock()
+	l.mu.Lock()
+	l.machine.Sent(a, txn.Channel(ch), table, others)
+	l.mu.Unlock()
 }
 
 // header encodes the message. Resends are always traced, so that an operator can
@@ -158,7 +158,7 @@ func (s *attemptRequest) Receive(reply *mesh.Reply, err error) {
 	}
 	if a := s.attempt; !a.Relay.IsZero() {
 		relayed := d // only this copy escapes to the heap
-		s.runner.cfg.Paths.Delivered(a.Relay, a.Peer, &relayed)
+		s.lane.cfg.Paths.Delivered(a.Relay, a.Peer, &relayed)
 		d = relayed
 	}
 	s.deliver(&d, memory)
@@ -178,11 +178,11 @@ func (s *attemptRequest) deliver(d *txn.Delivery, memory *buffer.Buffer) {
 		s.body.correctOutcome(d)
 		s.body.end()
 	}
-	r := s.runner
-	r.traceDelivery(s.attempt, d.Err)
-	r.step(func(out []core.Effect, now time.Duration) []core.Effect {
+	l := s.lane
+	l.traceDelivery(s.attempt, d.Err)
+	l.step(func(out []core.Effect, now time.Duration) []core.Effect {
 		s.attempt.Ref = nil // free the request, which a put that waits for a slow replica would otherwise keep in memory
-		return r.machine.Delivered(out, now, s.attempt, d)
+		return l.machine.Delivered(out, now, s.attempt, d)
 	})
 }
 

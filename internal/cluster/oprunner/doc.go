@@ -1,8 +1,9 @@
 // Package oprunner runs the operations of a process over the mesh. It performs
 // the I/O for the pure state machine [core.Machine].
 //
-// A [Runner] owns the state machine, its timer, the payloads that may still be
-// sent ([Payload]), and the limits on pending operations and payload bytes. It
+// A [Runner] owns the payloads that may still be sent ([Payload]), and the limits
+// on pending operations and payload bytes. It spreads the operations over several
+// lanes, each with its own state machine, so that they can run on many CPUs. It
 // uses [Layouts] to find the owners of an object and [Paths] to send attempts.
 //
 // # Goroutines
@@ -15,7 +16,7 @@
 //
 // # Locks
 //
-// [Runner.mu] guards the state machine. The runner finds paths and reads
+// [lane.mu] guards a state machine, and no goroutine holds two lanes. The runner finds paths and reads
 // transfer progress while it holds that lock, so the locks of pathfinder,
 // membership and the mesh come after it. The locks of alarm and Payload are
 // taken alone. Responses are decoded and hashed with no lock held.

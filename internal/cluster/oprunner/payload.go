@@ -55,6 +55,11 @@ func RereadPayload(r io.ReaderAt, size int64, free func()) *Payload {
 // [RereadPayload].
 func (p *Payload) Reread(r io.ReaderAt, size int64) { p.r, p.size, p.rereads = r, size, true }
 
+// isSmall reports whether the payload is known to need no space in a send window.
+func (p *Payload) isSmall() bool {
+	return p.limits != nil && !p.rereads && p.admitted <= txn.LongPayload
+}
+
 func (p *Payload) hold() { p.refs.Add(1) }
 
 // expect registers an attempt that has not started yet, so that Detach keeps a copy of the payload for

@@ -51,7 +51,7 @@ type Owner interface{ Ended() }
 // Running is an operation that was started.
 type Running struct {
 	Op
-	runner   *Runner
+	lane     *lane
 	core     core.Operation
 	refs     atomic.Int32 // references to Payload and Bodies: one is held until the operation is idle, another until Done has returned
 	scopeBuf [64]byte     // inline buffer for the scope of an object
@@ -59,8 +59,9 @@ type Running struct {
 
 // GiveUp ends the operation for its caller now, as if the deadline had come.
 func (o *Running) GiveUp() {
-	r := o.runner
-	r.step(func(out []core.Effect, now time.Duration) []core.Effect { return r.machine.GiveUp(out, now, &o.core) })
+	o.lane.step(func(out []core.Effect, now time.Duration) []core.Effect {
+		return o.lane.machine.GiveUp(out, now, &o.core)
+	})
 }
 
 // Run starts an operation and returns immediately. The returned function is the operation's
@@ -69,7 +70,7 @@ func (r *Runner) Run(m quorum.Machine, op Op) (giveUp func()) { return r.Start(m
 
 // Start starts an operation and returns at once.
 func (r *Runner) Start(m quorum.Machine, op Op) *Running {
-	o := &Running{Op: op, runner: r}
+	o := &Running{Op: op}
 	o.refs.Store(2)
 	if o.Trace == 0 {
 		o.Trace = newTrace()
@@ -86,7 +87,10 @@ func (r *Runner) Start(m quorum.Machine, op Op) *Running {
 		o.core.Reread = op.Payload.reread()
 	}
 	op.Bodies.Hold()
-	r.step(func(out []core.Effect, now time.Duration) []core.Effect { return r.machine.Begin(out, now, &o.core) })
+	o.lane = r.laneOf(&o.Op)
+	o.lane.step(func(out []core.Effect, now time.Duration) []core.Effect {
+		return o.lane.machine.Begin(out, now, &o.core)
+	})
 	return o
 }
 

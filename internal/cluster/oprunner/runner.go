@@ -1,11 +1,12 @@
 package oprunner
 
 import (
+	"cmp"
+	"runtime"
 	"sync"
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/lockorder"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	core "github.com/foci-store/foci/internal/core/operation"
@@ -67,15 +68,9 @@ type Config struct {
 // Runner runs operations.
 type Runner struct {
 	cfg     Config
-	alarm   *alarm
 	limits  limits
-	drained chan struct{} // signals during shutdown that finished operations have no replica requests left
-
-	mu lockorder.Mutex[lockorder.Operations]
-
-	// Guarded by mu.
-	machine *core.Machine
-	closing bool
+	drained chan struct{} // signals during shutdown that a lane's finished operations have no replica requests left
+	lanes   []*lane       // see [Runner.laneOf]
 
 	// waits is a pool of the channels that Wait uses, because every get needs a channel. Each channel carries one signal
 	// to one waiter. The pool is not global, because a channel must not move between the bubbles of testing/synctest.
@@ -86,17 +81,33 @@ type Runner struct {
 func New(cfg Config) *Runner {
 	r := &Runner{cfg: cfg, drained: make(chan struct{}, 1)}
 	r.limits.init(cfg.MaxOps, cfg.MaxHeld)
-	r.machine = core.New(core.Config{
-		// Admit already limits operations before they start. The limits on replica requests are therefore set so high
-		// that they are never reached.
-		Txn: txn.Config{
-			Route: cfg.Layouts.Route, Stall: cfg.Stall, Resends: cfg.Resends, Forward: cfg.Forward, MaxRequests: 1 << 20, MaxBytes: 1 << 40,
-			Outage: cfg.Paths.Outage, Self: cfg.Self, ExtraWindow: cfg.ExtraWindow,
-		},
-		Linger: cfg.Linger, WhyDown: cfg.Paths.WhyDown, Channel: channel, Ended: r.observeLatency,
-	})
-	r.alarm = newAlarm(cfg.Now, r.tick)
+	for range 1 + min(lanesPerCPU*runtime.GOMAXPROCS(0), maxSmallLanes) {
+		r.lanes = append(r.lanes, newLane(r))
+	}
 	return r
+}
+
+// One lane uses a twelfth of a small request's CPU time, so these numbers leave every lane mostly idle.
+const (
+	lanesPerCPU   = 4
+	maxSmallLanes = 32
+)
+
+// laneOf chooses the lane of an operation. The first lane runs all operations that are not known to be small, so that its
+// send windows are the windows of the whole process. The small operations on one object share a lane, which keeps their order.
+func (r *Runner) laneOf(op *Op) *lane {
+	if op.Class != foci.Reg || op.Payload != nil && !op.Payload.isSmall() {
+		return r.lanes[0]
+	}
+	point := cmp.Or(op.ID.Prefix(), uint64(op.Trace)) // A listing has no ID.
+	return r.lanes[1+point%uint64(len(r.lanes)-1)]
+}
+
+// broadcast applies an event to the state machine of each lane.
+func (r *Runner) broadcast(event func(m *core.Machine, out []core.Effect, now time.Duration) []core.Effect) {
+	for _, l := range r.lanes {
+		l.step(func(out []core.Effect, now time.Duration) []core.Effect { return event(l.machine, out, now) })
+	}
 }
 
 // observeLatency records the response time of a query or fetch.
@@ -107,121 +118,35 @@ func (r *Runner) observeLatency(request codec.Message, o txn.Outcome) {
 	}
 }
 
-// effectBuffers is a pool of effect slices, because every message causes a call to step.
-var effectBuffers = sync.Pool{New: func() any { b := make([]core.Effect, 0, 16); return &b }}
-
-// step applies an event to the state machine under the lock, and executes the resulting effects after
-// releasing the lock.
-func (r *Runner) step(event func(out []core.Effect, now time.Duration) []core.Effect) {
-	buf := effectBuffers.Get().(*[]core.Effect)
-	r.mu.Lock()
-	out := event((*buf)[:0], r.cfg.Now())
-	r.prepare(out)
-	wake, ok := r.machine.NextWake()
-	quiet := r.closing && r.machine.Lingering() == 0
-	r.mu.Unlock()
-	if ok {
-		r.alarm.scheduleBy(wake)
-	}
-	for i := range out {
-		r.execute(&out[i])
-	}
-	if quiet {
-		select {
-		case r.drained <- struct{}{}:
-		default:
-		}
-	}
-	clear(out)
-	*buf = out
-	effectBuffers.Put(buf)
-}
-
-func (r *Runner) execute(e *core.Effect) {
-	switch e.Do {
-	case core.Send:
-		e.Ref.(*attemptRequest).send()
-	case core.Cancel:
-		e.Ref.(*attemptRequest).req.Cancel()
-	case core.Answer:
-		run := e.Op.Ref.(*Running)
-		run.notifyCaller()
-		run.release()
-	case core.Idle:
-		e.Op.Ref.(*Running).release()
-	case core.NeedLayout:
-		o, deadline := e.Op, e.Until // copy, because e is reused
-		r.cfg.Layouts.Need(e.Epoch, deadline, func(s *layout.Snapshot) { r.replan(o, deadline, s) })
-	}
-}
-
-// replan gives an operation the layout that it was waiting for. If the bucket
-// is still being created in that layout, replan waits for the next layout.
-func (r *Runner) replan(o *core.Operation, deadline time.Duration, s *layout.Snapshot) {
-	run := o.Ref.(*Running)
-	groups := run.Among
-	if groups == nil {
-		if _, created := s.PlannedBy(run.Bucket); !created {
-			r.cfg.Layouts.Need(s.Epoch+1, deadline, func(s *layout.Snapshot) { r.replan(o, deadline, s) })
-			return
-		}
-		groups = r.cfg.Layouts.Nearest(s, run.Bucket, run.ID)
-	}
-	r.step(func(out []core.Effect, now time.Duration) []core.Effect {
-		return r.machine.Replan(out, now, o, s.PlanFor(run.Bucket, s.Epoch, groups))
-	})
-}
-
-// tick handles the timeouts of the state machine that have expired.
-func (r *Runner) tick() {
-	r.step(func(out []core.Effect, now time.Duration) []core.Effect {
-		for _, a := range r.machine.ToPoll(now) {
-			q := &a.Ref.(*attemptRequest).req
-			own, others := q.Moved()
-			r.machine.Progress(now, a, own, others)
-			r.machine.Uploaded(now, a, q.Written())
-		}
-		return r.machine.Tick(out, now)
-	})
-}
-
 // PeerUp records that a channel to a node is open, and sends the replica
 // requests that were waiting for that node or for a path.
 func (r *Runner) PeerUp(node foci.NodeID) {
-	r.step(func(out []core.Effect, now time.Duration) []core.Effect {
-		return r.machine.RouteChanged(r.machine.PeerUp(out, now, node), now)
+	r.broadcast(func(m *core.Machine, out []core.Effect, now time.Duration) []core.Effect {
+		return m.RouteChanged(m.PeerUp(out, now, node), now)
 	})
 }
 
 // PeerDown records that no channel to a node is open.
 func (r *Runner) PeerDown(node foci.NodeID) {
-	r.step(func(out []core.Effect, now time.Duration) []core.Effect { return r.machine.PeerDown(out, now, node) })
+	r.broadcast(func(m *core.Machine, out []core.Effect, now time.Duration) []core.Effect {
+		return m.PeerDown(out, now, node)
+	})
 }
 
 // RouteChanged retries path selection for replica requests that have no path.
-func (r *Runner) RouteChanged() {
-	r.step(r.machine.RouteChanged)
-}
+func (r *Runner) RouteChanged() { r.broadcast((*core.Machine).RouteChanged) }
 
 // Linger waits a limited time for the replica requests of finished operations, and for their hints. A hint is sent if a
 // replica did not respond, and asks another replica to repair the missed write later.
 func (r *Runner) Linger() {
-	timeout := r.cfg.Linger
-	if timeout == 0 {
-		timeout = core.DefaultLinger
-	}
-	timeout += core.HintPatience
-	end := time.NewTimer(timeout)
+	end := time.NewTimer(cmp.Or(r.cfg.Linger, core.DefaultLinger) + core.HintPatience)
 	defer end.Stop()
 	for {
-		r.mu.Lock()
-		r.closing = true
-		r.mu.Unlock()
-		r.step(r.machine.Closing)
-		r.mu.Lock()
-		lingers := r.machine.Lingering() > 0
-		r.mu.Unlock()
-		if !lingers {
+		lingering := 0
+		for _, l := range r.lanes {
+			lingering += l.beginClosing()
+		}
+		if lingering == 0 {
 			return
 		}
 		select {
@@ -234,6 +159,8 @@ func (r *Runner) Linger() {
 
 // Close ends all operations. It may be called twice.
 func (r *Runner) Close() {
-	r.step(r.machine.Close)
-	r.alarm.close()
+	r.broadcast((*core.Machine).Close)
+	for _, l := range r.lanes {
+		l.alarm.close()
+	}
 }

@@ -1,6 +1,7 @@
 package oprunner
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -62,10 +63,10 @@ func TestPayloadIsFreeWhenDoneHasReturned(t *testing.T) {
 	if asked == nil || freed != 1 {
 		t.Fatalf("freed %d times", freed)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if n := r.machine.Lingering(); n != 0 {
-		t.Errorf("%d operations linger", n)
+	for _, l := range r.lanes {
+		if n := l.beginClosing(); n != 0 {
+			t.Errorf("%d operations linger", n)
+		}
 	}
 }
 
@@ -110,5 +111,43 @@ func TestSumsGoWithTheirBytes(t *testing.T) {
 		if string(asked.Body) != string(body) || len(asked.Sums) != want {
 			t.Errorf("body %q has %d sums, want %q with %d", asked.Body, len(asked.Sums), body, want)
 		}
+	}
+}
+
+func TestLanes(t *testing.T) {
+	r := runner(t, &network{send: func(*core.Attempt, *mesh.Request) error { return nil }})
+	payload := func(size int64) *Payload {
+		p := new(Payload)
+		if err := r.AdmitPayload(p, size); err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	used := map[*lane]bool{}
+	const objects = 1000
+	for i := range objects {
+		id := foci.ObjectID(foci.Name{Bucket: "photos", Key: strconv.Itoa(i)})
+		op := Op{ID: id, Class: foci.Reg, Deadline: r.cfg.Now() + time.Hour, Done: func() {}}
+		l := r.Start(quorum.NewSingle(1, new(wire.Query)), op).lane
+		used[l] = true
+		op.Payload = payload(txn.LongPayload)
+		if r.laneOf(&op) != l {
+			t.Fatalf("a read and a small write of object %d use different lanes", i)
+		}
+	}
+	if len(used) != len(r.lanes)-1 || used[r.lanes[0]] {
+		t.Errorf("small operations use %d of %d lanes", len(used), len(r.lanes))
+	}
+	for _, op := range []Op{{Class: foci.Bulk}, {Class: foci.Reg, Payload: payload(txn.LongPayload + 1)}, {Class: foci.Reg, Payload: NewPayload(func() {})}} {
+		if r.laneOf(&op) != r.lanes[0] {
+			t.Errorf("%+v would bypass the send windows", op)
+		}
+	}
+	s, legs := r.Status(), map[uint64]bool{}
+	for _, p := range s.Pending {
+		legs[p.Leg] = true
+	}
+	if s.Counters.Submitted != objects || len(legs) != objects {
+		t.Errorf("the status counts %d requests, and shows %d different ones", s.Counters.Submitted, len(legs))
 	}
 }

@@ -29,6 +29,7 @@ func (p *Paths) Add(l *mesh.Link) {
 	defer p.mu.Unlock()
 	p.change(func(all map[foci.NodeID]*mesh.Link) { all[l.Node()] = l })
 	p.machine.Linked(l.Node(), p.cfg.Host.Now())
+	p.publish(l.Node())
 }
 
 // Remove removes a link.
@@ -40,6 +41,7 @@ func (p *Paths) Remove(node foci.NodeID) {
 	defer p.mu.Unlock()
 	p.change(func(all map[foci.NodeID]*mesh.Link) { delete(all, node) })
 	p.machine.Unlinked(node)
+	p.publish(node)
 }
 
 // change replaces the link map with a copy that f has modified. The caller holds mu.

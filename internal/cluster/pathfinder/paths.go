@@ -2,6 +2,7 @@ package pathfinder
 
 import (
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -49,6 +50,9 @@ type Config struct {
 type Paths struct {
 	cfg   Config
 	links atomic.Pointer[map[foci.NodeID]*mesh.Link] // copied on write, under mu
+	// up holds the other nodes for which [core.Machine.IsUp] is true, so that a request to such a node takes no lock. The map
+	// is copied on write, under mu.
+	up atomic.Pointer[map[foci.NodeID]bool]
 
 	mu      lockorder.Mutex[lockorder.Paths]
 	machine *core.Machine // guarded by mu
@@ -58,6 +62,7 @@ type Paths struct {
 func New(cfg Config) *Paths {
 	p := &Paths{cfg: cfg}
 	p.links.Store(&map[foci.NodeID]*mesh.Link{})
+	p.up.Store(&map[foci.NodeID]bool{})
 	p.machine = core.New(core.Config{
 		Self:    cfg.Self,
 		Network: network{cfg.Membership, p}, Rand: rand.Uint64,
@@ -87,6 +92,9 @@ func (n network) RTT(node foci.NodeID) time.Duration {
 
 // Find chooses the path of one request: see [core.Machine.Find].
 func (p *Paths) Find(node foci.NodeID) (core.Path, error) {
+	if p.IsUp(node) {
+		return core.Path{Node: node}, nil
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.machine.Find(node, p.cfg.Host.Now())
@@ -123,9 +131,20 @@ func (p *Paths) IsBusy(r core.Replica, within time.Duration) bool {
 // IsUp reports whether requests to a node can be sent immediately, without a
 // relay.
 func (p *Paths) IsUp(node foci.NodeID) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.machine.IsUp(node)
+	return node == p.cfg.Self && !node.IsZero() || (*p.up.Load())[node]
+}
+
+// publish copies a node's state from the machine to the field up. The caller holds mu.
+func (p *Paths) publish(node foci.NodeID) {
+	if isUp := p.machine.IsUp(node); isUp != p.IsUp(node) {
+		all := maps.Clone(*p.up.Load())
+		if isUp {
+			all[node] = true
+		} else {
+			delete(all, node)
+		}
+		p.up.Store(&all)
+	}
 }
 
 // Outage returns how long a node has been unreachable: see [core.Machine.Outage].
@@ -148,6 +167,7 @@ func (p *Paths) Up(node foci.NodeID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.machine.Up(node)
+	p.publish(node)
 }
 
 // Down records that a link was lost, unless another link to the node is already
@@ -157,6 +177,7 @@ func (p *Paths) Down(node foci.NodeID) {
 	defer p.mu.Unlock()
 	if l := p.Link(node); l == nil || !l.Up() {
 		p.machine.Down(node, p.cfg.Host.Now())
+		p.publish(node)
 	}
 }
 

@@ -46,7 +46,7 @@ func (m *Machine) LastProgress(id ReplicaRequestID) time.Duration {
 
 // acknowledged records that the replica has stored the payload of a request.
 func (m *Machine) acknowledged(p *pending) {
-	if p.size > longPayload {
+	if p.size > LongPayload {
 		w := m.windowOf(p)
 		w.moved, w.cut = m.now, max(0, w.cut-p.size/regrowth)
 	}

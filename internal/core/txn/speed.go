@@ -148,7 +148,7 @@ func (m *Machine) isSlow(u *upload, sent int64) bool {
 func (m *Machine) measure(p *pending, attempt uint32) {
 	q := m.peers[p.peer]
 	q.silent = false
-	if p.size <= longPayload {
+	if p.size <= LongPayload {
 		return
 	}
 	if u := p.upload; p.isCopy() && !u.copied { // only the first copy measures the forwarder; later copies measure their targets

@@ -33,9 +33,9 @@ const (
 )
 
 const (
-	// longPayload is the size in bytes above which a payload needs window space. Smaller
+	// LongPayload is the size in bytes above which a payload needs window space. Smaller
 	// payloads never queue behind large ones.
-	longPayload = 64 << 10
+	LongPayload = 64 << 10
 
 	// farBehind is the queue depth, in windows, at which [Machine.Behind] reports true.
 	farBehind = 2
@@ -76,7 +76,7 @@ func (m *Machine) keepsWindowSpace(p *pending) bool {
 // its deadline timer runs.
 func (m *Machine) enterWindow(p *pending) bool {
 	invariant.Check(p.window != awaitsWindow, "a request is not routed while it is queued")
-	if p.size <= longPayload || p.window == inWindow || mutant.On(mutant.NoSendWindow) {
+	if p.size <= LongPayload || p.window == inWindow || mutant.On(mutant.NoSendWindow) {
 		return true
 	}
 	w := m.windowOf(p)

@@ -37,6 +37,25 @@ type TxnCounters struct {
 	ForwardFallbacks uint64 `json:"forward_fallbacks"` // forwarded requests that had to be resent without the forwarder
 }
 
+// Add adds other counters to c.
+func (c *TxnCounters) Add(o TxnCounters) {
+	c.Submitted += o.Submitted
+	c.Refused += o.Refused
+	c.Transmitted += o.Transmitted
+	c.Asked += o.Asked
+	c.Resent += o.Resent
+	c.Stalls += o.Stalls
+	c.Backoffs += o.Backoffs
+	c.Parked += o.Parked
+	c.Unparked += o.Unparked
+	c.Done += o.Done
+	c.Failed += o.Failed
+	c.Expired += o.Expired
+	c.Late += o.Late
+	c.Forwarded += o.Forwarded
+	c.ForwardFallbacks += o.ForwardFallbacks
+}
+
 // PendingTxn is a pending request from a transaction or query to one replica. Leg identifies that
 // replica request.
 type PendingTxn struct {

@@ -29,6 +29,6 @@
 //	Index.mu  the tables; write-locked by commits, read-locked by lookups and scans
 //	order.mu  the sorted keys of a table
 //
-// Pebble takes scheduler.mu under its own locks. Closing the channel Index.gone ends all
+// A commit takes absentRuns.mu under Index.mu. Pebble takes scheduler.mu under its own locks. Closing the channel Index.gone ends all
 // waiting.
 package index

@@ -56,6 +56,7 @@ type Range struct {
 	Bucket    string
 	Prefix    string // only keys that begin with Prefix
 	After     string // only keys greater than After; "" = from the beginning
+	From      string // only keys that are not less than From
 	Delimiter string // a key with Delimiter after Prefix belongs to the common prefix ending at its first occurrence; "" = none
 }
 
@@ -66,7 +67,7 @@ type Range struct {
 // the rest of the prefix with a single search, or Next to see the next key, for example because
 // this key is deleted.
 func (x *Index) Keys(r Range, yield func(*Listing) Step) error {
-	lower, upper := keyBounds(r.Bucket, r.Prefix, r.After)
+	lower, upper := r.bounds()
 	skip := len(nameKey(nil, r.Bucket, ""))
 	var l Listing
 	return x.walk(lower, upper, func(key, row []byte) (seek []byte, more bool, err error) {
@@ -154,6 +155,15 @@ func (s *Summary) tag() Tag {
 		kind = Chunked
 	}
 	return Tag{Has: true, Kind: kind, Size: s.Entry.Size, Time: s.Entry.Version.Time, Hash: s.Entry.Hash}
+}
+
+// bounds is like [keyBounds], and also applies r.From.
+func (r *Range) bounds() (lower, upper []byte) {
+	lower, upper = keyBounds(r.Bucket, r.Prefix, r.After)
+	if r.From > r.Prefix && r.From > r.After {
+		lower = nameKey(nil, r.Bucket, r.From)
+	}
+	return lower, upper
 }
 
 // keyBounds returns the inclusive lower and exclusive upper index keys for a page of a listing.

@@ -34,6 +34,7 @@ type Index struct {
 	corrupt  atomic.Bool   // a read has found a damaged file
 	ids      *idFilter
 	memory   *Memory
+	absent   absentRuns
 
 	mu      sync.RWMutex  // guards the fields below, and the tables
 	active  *table        // receives new rows

@@ -52,6 +52,9 @@ func (x *Index) commit(r *Rows) error {
 		if key[0] == rowObject && !c.deleted {
 			x.ids.add((*idKey)(key[1:]))
 		}
+		if key[0] == rowName && !c.deleted {
+			x.absent.cut(key, r.memory[c.row:c.end])
+		}
 		x.active.put(key, r.memory[c.row:c.end], c.deleted)
 	}
 	if x.isTableFull() && x.frozen == nil {

@@ -1,6 +1,8 @@
 package reads
 
 import (
+	"cmp"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -31,7 +33,7 @@ func (a *API) List(l *wire.List) (rep wire.ListReply, err error) {
 	}
 	p := page{ListReply: &rep, limit: limit, removed: l.Removed, mode: l.Mode}
 	r := index.Range{Bucket: l.Bucket, Prefix: l.Prefix, After: l.After, Delimiter: l.Delimiter}
-	err = a.reader.Index().Keys(r, p.add)
+	err = p.fill(a.reader.Index(), r)
 	a.addWatermarks(l.Bucket, rep.Keys)
 	if l.Describe != 0 && len(rep.Keys) > 0 {
 		a.addMetadata(l.Bucket, &p, l.Describe)
@@ -107,6 +109,32 @@ type page struct {
 	deleted    int           // number of deleted keys among those rows, outside common prefixes
 	skippedKey string        // key of the last row, if it was a deleted key that was skipped
 	places     []segment.Loc // the [index.Listing.Loc] of each key
+
+	run    int    // run counts the consecutive rows that were skipped.
+	folder string // folder is the common prefix of the last skipped row, or "".
+}
+
+// longRun is the number of consecutive skipped rows after which a page asks the index where the run ends.
+const longRun = 32
+
+// fill adds the keys of a range to the page.
+func (p *page) fill(x *index.Index, r index.Range) error {
+	for {
+		if err := x.Keys(r, p.add); err != nil || p.run < longRun {
+			return err
+		}
+		rest := index.Range{Bucket: r.Bucket, Prefix: r.Prefix, After: p.skippedKey}
+		if !p.Omitted { // Outside the common prefix, the page must still list its deleted keys.
+			rest.Prefix = p.folder
+		}
+		absent, err := x.SkipAbsent(rest, p.mode&wire.ListMarkers != 0, MaxScanned-p.rows)
+		if err != nil {
+			return err
+		}
+		r.From, p.skippedKey = absent.Next, cmp.Or(absent.Last, p.skippedKey)
+		p.rows += absent.Rows
+		p.run = 0
+	}
 }
 
 func (p *page) add(k *index.Listing) index.Step {
@@ -117,10 +145,17 @@ func (p *page) add(k *index.Listing) index.Step {
 	p.rows++
 	evidence := p.removed || p.mode.Shows(&k.ReplicaState)
 	if !evidence && (k.Prefix != "" || p.omitsDeleted()) {
-		p.skippedKey = k.Key
+		if k.Prefix != p.folder && !p.Omitted {
+			p.run = 0
+		}
+		p.skippedKey, p.folder = k.Key, k.Prefix
+		p.run++
+		if p.run == longRun {
+			return index.Stop
+		}
 		return index.Next
 	}
-	p.skippedKey = ""
+	p.skippedKey, p.run = "", 0
 	alone := k.Alone && p.mode&wire.ListMarkers != 0
 	p.Keys = append(p.Keys, wire.Listed{Key: k.Key, ReplicaState: k.ReplicaState, Tag: tagOf(&k.Tag), Skips: k.Prefix != "", Alone: alone})
 	p.places = append(p.places, k.Loc)

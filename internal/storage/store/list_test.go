@@ -2,7 +2,10 @@ package store
 
 import (
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -156,15 +159,77 @@ func TestPageOfRemovedKeys(t *testing.T) {
 	}
 	add("b", record.OpPut)
 	wg.Wait()
-	for _, l := range []wire.List{{Bucket: "bucket", Delimiter: "/"}, {Bucket: "bucket", Mode: wire.ListMayOmit, Limit: 10}} {
-		rep, err := b.List(&l)
-		if want := fmt.Sprintf("a/%06d", reads.MaxScanned-1); err != nil || len(rep.Keys) != 0 || !rep.More || rep.Until != want {
-			t.Fatalf("%d keys, more %v until %q, want %q: %v", len(rep.Keys), rep.More, rep.Until, want, err)
-		}
-		l.After = rep.Until
+	l := wire.List{Bucket: "bucket", Delimiter: "/"}
+	rep, err := b.List(&l)
+	if want := fmt.Sprintf("a/%06d", reads.MaxScanned-1); err != nil || len(rep.Keys) != 0 || !rep.More || rep.Until != want {
+		t.Fatalf("%d keys, more %v until %q, want %q: %v", len(rep.Keys), rep.More, rep.Until, want, err)
+	}
+	l.After = rep.Until
+	// The index now knows the run, so even a page from the start gets past it.
+	for _, l := range []wire.List{l, {Bucket: "bucket", Delimiter: "/"}, {Bucket: "bucket", Mode: wire.ListMayOmit, Limit: 10}} {
 		rep, err = b.List(&l)
 		if err != nil || len(rep.Keys) != 1 || rep.Keys[0].Key != "b" || rep.More || rep.Until != "" || rep.Omitted != (l.Mode != 0) {
-			t.Fatalf("the page after it: %+v, %v", rep, err)
+			t.Fatalf("the page for %+v: %+v, %v", l, rep, err)
+		}
+	}
+}
+
+// Keys return and disappear inside long runs of removed keys, between listings that remember those runs.
+func TestListingsAcrossRemovedKeys(t *testing.T) {
+	t.Parallel()
+	b := open(t, testOptions(vfs.NewCrashable()))
+	defer closeIt(t, b)
+	random, exists, version := rand.New(rand.NewPCG(1, 2)), map[string]bool{}, int64(0)
+	keyOf := func(i int) string { return fmt.Sprintf([]string{"a/%04d", "b%04d", "c/d/%04d", "e/%04d"}[i/300], i) }
+	var wg sync.WaitGroup
+	set := func(key string, op record.Op) {
+		version++
+		exists[key] = op == record.OpPut
+		wg.Add(1)
+		b.Put(&wire.Store{Record: storetest.Record(op, key, version, nil, nil)}, func(_ bool, err error) {
+			if err != nil {
+				t.Error(err)
+			}
+			wg.Done()
+		})
+	}
+	for i := range 1200 {
+		set(keyOf(i), record.OpRemove)
+	}
+	for range 300 {
+		for _, key := range slices.Sorted(maps.Keys(exists)) {
+			if exists[key] && random.IntN(3) == 0 {
+				set(key, record.OpRemove)
+			}
+		}
+		set(keyOf(random.IntN(1200)), record.OpPut)
+		wg.Wait()
+		l := wire.List{
+			Bucket: "bucket", Prefix: []string{"", "", "c/", "e/1"}[random.IntN(4)], After: []string{"", keyOf(random.IntN(1200))}[random.IntN(2)],
+			Delimiter: []string{"", "/"}[random.IntN(2)], Mode: []wire.ListMode{0, wire.ListMayOmit}[random.IntN(2)], Limit: wire.MaxListed,
+		}
+		rep, err := b.List(&l)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got, want []string
+		for _, k := range rep.Keys {
+			got = append(got, k.Key)
+		}
+		shown := "\x00" // shown is the common prefix that has its representative.
+		for _, key := range slices.Sorted(maps.Keys(exists)) {
+			rest, isBelow := strings.CutPrefix(key, l.Prefix)
+			folder, _, hasFolder := strings.Cut(rest, "/")
+			hasFolder = hasFolder && l.Delimiter != ""
+			if isBelow && key > l.After && !strings.HasPrefix(key, shown) && (exists[key] || !hasFolder && !rep.Omitted) {
+				want = append(want, key)
+				if hasFolder {
+					shown = l.Prefix + folder + "/"
+				}
+			}
+		}
+		if want = want[:min(len(want), wire.MaxListed)]; !slices.Equal(got, want) {
+			t.Fatalf("%+v lists %q, want %q", l, got, want)
 		}
 	}
 }
