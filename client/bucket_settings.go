@@ -41,6 +41,9 @@ type BucketSettings struct {
 	// every later write to the bucket under this master key, unless the write names another key. Stored
 	// objects do not change. Customer must be false.
 	Encryption *Encryption
+	// InheritEncryption makes the removal of the encryption return the bucket to the cluster's default. Otherwise an
+	// administrator's removal exempts the bucket from that default.
+	InheritEncryption bool
 	// Compression says which later writes are compressed. Stored objects do not change.
 	Compression Compression
 	// LowRedundancyAccepted tells foci doctor whether it is acceptable for the bucket to depend on one node. The
@@ -107,7 +110,7 @@ func (s *BucketSettings) change(name string) (*layout.BucketChange, error) {
 		if err := e.checkDefault(); err != nil {
 			return nil, foci.Errorf(foci.Invalid, "bucket %s: %w", name, err)
 		}
-		c.Encryption = &e.Key
+		c.Encryption, c.Inherits = &e.Key, s.InheritEncryption
 	}
 	if s.ObjectLock != nil {
 		var err error

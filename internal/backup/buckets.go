@@ -199,8 +199,8 @@ func (r *restoring) placement(bucket string) client.BucketOptions {
 
 // createPlaced creates the named bucket, unless the operator or an earlier run has created it. The new bucket gets the
 // replica count or the erasure code of the backup's bucket that the from argument names. If the cluster refuses that
-// redundancy, the bucket gets the default replicas. The argument plain holds the bucket's other options.
-func (r *restoring) createPlaced(ctx context.Context, from, name string, plain client.BucketOptions) error {
+// redundancy, the bucket gets the default replicas. The function create may add other settings.
+func (r *restoring) createPlaced(ctx context.Context, from, name string, create func(context.Context, string, client.BucketOptions) error) error {
 	if r.client.Bucket(name).Creating {
 		return r.client.AwaitBucket(ctx, name)
 	}
@@ -213,15 +213,14 @@ func (r *restoring) createPlaced(ctx context.Context, from, name string, plain c
 		return nil // The cluster's defaults give the bucket the saved redundancy, so it needs no layout entry.
 	}
 	o := r.placement(from)
-	plain.Erasure = client.ErasureOff
+	plain := client.BucketOptions{Erasure: client.ErasureOff}
 	if saved.HistoryLimit != nil { // Set the history limit now. Setting it later would not bring back the history that had expired in the meantime.
 		plain.Retention = &client.Retention{Versions: saved.HistoryLimit.Versions, Age: saved.HistoryLimit.Age}
 	}
 	plain.Compression, plain.Why = client.CompressionOff, restoreReason // Override the cluster's default. The saved setting is applied later.
 	if o.Erasure != "" || o.Replicas != 0 {
 		o.Retention, o.Compression, o.Why = plain.Retention, plain.Compression, plain.Why
-		o.Versioning, o.ObjectLock, o.Encryption = plain.Versioning, plain.ObjectLock, plain.Encryption
-		if err := r.client.CreateBucket(ctx, name, o); !r.refusesPlacement(name, &o, err) {
+		if err := create(ctx, name, o); !r.refusesPlacement(name, &o, err) {
 			return err
 		}
 	}
@@ -229,7 +228,7 @@ func (r *restoring) createPlaced(ctx context.Context, from, name string, plain c
 	if !saved.Listed && saved.HistoryLimit == nil && saved.Erasure == "" && saved.Replicas == 0 && !differs && !isInherited {
 		return nil
 	}
-	return r.client.CreateBucket(ctx, name, plain) // An empty bucket may have no marker, and would otherwise be missing.
+	return create(ctx, name, plain) // An empty bucket may have no marker, and would otherwise be missing.
 }
 
 // refusesPlacement reports whether the cluster has refused a bucket's own replica count or erasure code, in which case
@@ -249,7 +248,7 @@ const restoreReason = "foci restore"
 // not hinder the restore, because replicas never refuse a repair.
 func (r *restoring) applySettings(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(r.m.Settings)) {
-		if err := r.createPlaced(ctx, name, name, client.BucketOptions{}); err != nil {
+		if err := r.createPlaced(ctx, name, name, r.client.CreateBucket); err != nil {
 			return err
 		}
 		if err := r.restoreCompression(ctx, name, name); err != nil {

@@ -20,13 +20,14 @@ import (
 //   - the destinations, which the cluster needs to reach the backup, and the key that encrypts their secrets;
 //   - the users that the configuration of a container or a pod declares, because every such cluster starts with a user;
 //   - the records of console logouts, and the record with which a gateway claims the lifecycle run;
-//   - the publishers of the buckets that an administrator has created to choose their placement;
+//   - the publishers of the buckets that an administrator has created to choose their placement, and the claims with which
+//     such buckets were removed again;
 //   - the witnesses of these records.
 //
 // ownRecords fails if a bucket was declared. That bucket has a new marker, so the restored jobs would conclude that their
 // bucket had been removed.
 func ownRecords(ctx context.Context, s *client.Session) (keys []string, err error) {
-	for _, prefix := range append(reserved.Prefixes(reserved.Own), reserved.Publishing) {
+	for _, prefix := range append(reserved.Prefixes(reserved.Own), reserved.Publishing, reserved.RemovalClaims) {
 		for item, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: prefix, Removed: true}) {
 			if err != nil {
 				return nil, err

@@ -88,13 +88,19 @@ func (p *partial) createBucket(ctx context.Context) error {
 	if err := p.beginCreation(ctx); err != nil {
 		return err
 	}
-	s := p.missingProtections()
-	o := client.BucketOptions{Versioning: s.Versioning, ObjectLock: s.ObjectLock, Encryption: s.Encryption, Why: s.Why}
-	if err := p.createPlaced(ctx, p.Bucket, p.ToBucket, o); err != nil || p.client.HasBucket(p.ToBucket) {
+	s, records := p.missingProtections(), p.restrictions(ctx)
+	create := func(ctx context.Context, name string, o client.BucketOptions) error {
+		o.Versioning, o.ObjectLock, o.Encryption, o.Why = s.Versioning, s.ObjectLock, s.Encryption, s.Why
+		if saved := p.m.Settings[p.Bucket].Compression; layout.Compression(saved).IsOn() {
+			o.Compression = client.Compression(saved)
+		}
+		_, err := p.session.MakeBucket(ctx, name, client.BucketSpec{BucketOptions: o, Records: records})
 		return err
 	}
-	_, err := p.session.MakeBucket(ctx, p.ToBucket, client.BucketSpec{BucketOptions: o})
-	return err
+	if err := p.createPlaced(ctx, p.Bucket, p.ToBucket, create); err != nil || p.client.HasBucket(p.ToBucket) {
+		return err
+	}
+	return create(ctx, p.ToBucket, client.BucketOptions{})
 }
 
 // missingProtections returns the saved versioning, encryption and object lock that the target lacks.

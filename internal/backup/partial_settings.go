@@ -77,6 +77,21 @@ func (p *partial) isCopy() bool {
 	return p.ToBucket != p.Bucket || p.ToKey != "" && p.ToKey != p.Key+p.Prefix
 }
 
+// restrictions returns the S3 settings that a new bucket needs before it accepts a write. It skips a setting that cannot be
+// read, because [partial.restoreS3Settings] handles that error.
+func (p *partial) restrictions(ctx context.Context) (all []client.BucketRecord) {
+	for _, prefix := range []string{reserved.Policy, reserved.PublicAccessBlock, reserved.Encryption, reserved.Publishing} {
+		r, found, err := p.settingFor(ctx, prefix, "")
+		if prefix == reserved.Policy {
+			r.Data, _ = iam.WithoutAllows(r.Data)
+		}
+		if err == nil && found && r.Data != nil {
+			all = append(all, client.BucketRecord{Kind: prefix, Data: r.Data, Meta: string(r.Meta)})
+		}
+	}
+	return all
+}
+
 // restoreS3Settings gives a new bucket its S3 settings.
 func (p *partial) restoreS3Settings(ctx context.Context, bucketMarker string) error {
 	hasAny := false

@@ -54,7 +54,9 @@ func (l *life) backUp(r *rand.Rand) {
 		time.Sleep(time.Second) // The listing is sorted by the second in which the backups began.
 		return nil
 	}
-	if l.plan.uses("files") && l.fullDisks.Load() > 0 { // The backup of a file system has to write.
+	// The backup of a file system has to write. A backup also reads a removed bucket, whose only replica foci status ignores;
+	// see TestBackupSavesALateWriteToARemovedBucket in package server.
+	if l.plan.uses("files") && l.fullDisks.Load() > 0 || slices.ContainsFunc(l.churned, func(b *churned) bool { return b.hadOneReplica.Load() }) {
 		_ = create()
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -33,6 +34,8 @@ type churned struct {
 	written     int  // written counts the keys.
 	isImplicit  bool // isImplicit reports that a write has created the bucket, which then ends with its last object.
 	isAbandoned bool // isAbandoned reports that a removal has an unknown outcome, so the bucket may vanish at any time.
+	// hadOneReplica reports that a creation has asked for a single replica.
+	hadOneReplica atomic.Bool
 }
 
 // request is a creation of a bucket.
@@ -155,6 +158,9 @@ func (b *churned) remove(v visitor, r *rand.Rand) error {
 func (b *churned) create(v visitor, c creator, s spec) error {
 	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
 	defer cancel()
+	if s.redundancy == "1" {
+		b.hadOneReplica.Store(true)
+	}
 	createErr := c.create(v, ctx, b.name, s)
 	v.logf("%s creates %s with %v: %.400v", c.name, b.name, s, createErr)
 	own := request{spec: s}

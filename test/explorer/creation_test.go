@@ -47,10 +47,10 @@ var callers = []caller{
 	{byAPI, fullSpec, nil},
 	{byDeclaration, fullSpec, nil},
 	{creator{"container", 0, false, nil}, spec{}, nil},
-	{creator{"import", copiedFeatures, false, visitor.createByImport}, fullSpec, visitor.prepareImport},
+	{creator{"import", copiedFeatures | guarded, false, visitor.createByImport}, fullSpec, visitor.prepareImport},
 	{creator{"mirror", copiedFeatures, false, visitor.createByMirror}, fullSpec, visitor.prepareMirror},
 	// A restore adds the other settings in later steps. A file system cannot be mounted until then.
-	{creator{"restore", placed | copiedFeatures, false, visitor.createByRestore}, fullSpec, visitor.prepareRestore},
+	{creator{"restore", placed | copiedFeatures | guarded | compressed, false, visitor.createByRestore}, fullSpec, visitor.prepareRestore},
 	{creator{"restore-ordinary", 0, false, visitor.createByRestore}, spec{}, visitor.prepareRestore},
 	{creator{"restore-files", placed | holdsFiles, false, visitor.createByRestore}, filesSpec, visitor.prepareRestore},
 	{byFileSystem, filesSpec, nil},

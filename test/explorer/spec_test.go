@@ -108,6 +108,9 @@ func (v visitor) observe(name string) (s spec, exists bool, err error) {
 			return err
 		}
 		exists, s.redundancy = true, redundancyOf(b)
+		if v.defaults != nil { // The removal of a machine can have lowered the default.
+			v.defaults.note(native)
+		}
 		note := func(f feature, isSet bool) {
 			if isSet {
 				s.features |= f

@@ -15,14 +15,17 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/testing/bubble"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testserver"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -172,6 +175,52 @@ func TestMasterKeyEncryptsNewBuckets(t *testing.T) {
 	})
 }
 
+func TestChosenEncryptionOutlastsTheDefault(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := testserver.Start(t, withMasterKey(t))
+		run(t, c, "buckets: {declared: {encryption: default}}", "apply", "-f", "-", "--yes")
+		run(t, c, "", "bucket", "create", "cleared", "--encrypt")
+		must(t, c.S3(0).RemoveBucketEncryption(t.Context(), "cleared"))
+		wantEncryption(t, c, map[string]string{"cleared": keyring.Default})
+
+		run(t, c, "", "master-key", "default", "--off")
+		wantEncryption(t, c, map[string]string{"declared": keyring.Default, "cleared": ""})
+		run(t, c, "", "bucket", "create", "exempt", "--no-encrypt")
+		run(t, c, "", "master-key", "default")
+		wantEncryption(t, c, map[string]string{"exempt": "", "cleared": keyring.Default})
+	})
+}
+
+func TestRemovedEmptyBucketAllowsARestore(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		old, restored := testserver.Start(t, testserver.Config{}), testserver.Start(t, testserver.Config{})
+		content := makeBucket(t, old.S3(0), "docs", minio.MakeBucketOptions{}).put("a", 100)
+		run(t, restored, "", "bucket", "create", "dosc", "--versions", "3")
+		run(t, restored, "", "bucket", "rm", "dosc")
+		run(t, restored, "", "bucket", "create", "docs", "--versions", "3")
+		restoreInto(t, old, restored)
+		bucket{restored.S3(0), t, "docs"}.wantContent("a", content)
+	})
+}
+
+// A backup cannot skip the disks of a removed bucket, because a delayed write brings the bucket back.
+func TestBackupSavesALateWriteToARemovedBucket(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, restored := testserver.Start(t, testserver.Config{Disks: testserver.Machines(1, 3)}), testserver.Start(t, testserver.Config{})
+		run(t, c, "", "bucket", "create", "scratch", "--replicas", "1")
+		run(t, c, "", "bucket", "rm", "scratch")
+		late := foci.Version{Time: time.Now().UnixNano(), Nonce: 1}
+		must(t, (&testcluster.Cluster{Nodes: c.Nodes}).StoreAt(t.Context(), foci.Name{Bucket: "scratch", Key: "late"}, record.OpPut, late, "content"))
+		restoreInto(t, c, restored)
+		if got := run(t, restored, "", "get", "scratch/late"); got != "content" {
+			t.Errorf("the restored object has the content %q", got)
+		}
+	})
+}
+
 func TestRestoreKeepsABucketsOwnKey(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -213,8 +262,9 @@ func TestWriterCannotPublishAnAdministratorsBucket(t *testing.T) {
 		run(t, c, "", "bucket", "create", "by-command")
 		run(t, c, "", "bucket", "create", "locked", "--object-lock")
 		run(t, c, "", "bucket", "create", "allowed")
+		run(t, c, "content", "put", "by-write/k", "-")
 		run(t, c, "buckets: {allowed: {publishers: writers}, declared: {}}", "apply", "-f", "-", "--yes", "--accept-risks")
-		want := map[string]bool{"by-s3": false, "by-command": false, "locked": false, "declared": false, "own": true, "allowed": true}
+		want := map[string]bool{"by-s3": false, "by-write": false, "by-command": false, "locked": false, "declared": false, "own": true, "allowed": true}
 		for name, isAllowed := range want {
 			if err := publish(app, name); (err == nil) != isAllowed || err != nil && minio.ToErrorResponse(err).Code != minio.AccessDenied {
 				t.Errorf("the writer's public policy for bucket %s gets %v", name, err)

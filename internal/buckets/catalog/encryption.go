@@ -63,7 +63,7 @@ func MasterKeyOf(d *s3xml.DefaultEncryption) string {
 
 // SetDefaultEncryption changes the default in the layout, which needs a majority of the keepers.
 func (c *Catalog) SetDefaultEncryption(ctx context.Context, by Editor, bucket, operation string, e client.Encryption) error {
-	s := client.BucketSettings{Encryption: &e, Why: "S3 " + operation + " " + bucket}
+	s := client.BucketSettings{Encryption: &e, InheritEncryption: true, Why: "S3 " + operation + " " + bucket}
 	o, err := c.CheckSettings(ctx, by, bucket, s)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package clustercmd_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -72,5 +73,62 @@ func TestInterruptedApplyRemembersItsGrants(t *testing.T) {
 			t.Fatal("the plan has created bob again")
 		}
 		clitest.WantOutput(t, true, `rights: docs=rw -> ""`, declared(t, t.TempDir(), "users: {ann: , bob: }", "--prune", "--yes")...)
+	})
+}
+
+// publicBucket returns the declaration of a bucket with a public policy.
+func publicBucket(name string) string {
+	return "buckets: {" + name + `: {policy: '{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::` + name + `/*"}}'}}`
+}
+
+// The second run plans while the first run has recorded its grant, and has not yet created its bucket.
+func TestConcurrentAppliesKeepEachOthersRecords(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startKeyed(t)
+		planOf := func(text string) *declare.Plan {
+			d := new(declare.Declaration)
+			if err := d.Add("file", "", []byte(text)); err != nil {
+				t.Fatal(err)
+			}
+			plan, err := declare.NewPlan(t.Context(), c.Client(), d, declare.Options{Timeout: time.Minute, AcceptRisks: true, Notify: func(string) {}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return plan
+		}
+		first := planOf(publicBucket("first"))
+		recorded := first.Record(t.Context())
+		second := planOf(publicBucket("second"))
+		if err := errors.Join(recorded, first.Apply(t.Context()), second.Apply(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		if omitted := planOf("buckets: {first: , second: }").Omitted; len(omitted) != 2 {
+			t.Errorf("the omitted settings are %q", omitted)
+		}
+	})
+}
+
+func TestApplyTracksDeletedResources(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster, dir := startKeyed(t), t.TempDir()
+		apply := func(succeeds bool, pattern, text string, flags ...string) {
+			t.Helper()
+			clitest.WantOutput(t, succeeds, pattern, declared(t, dir, text, flags...)...)
+		}
+		apply(true, "2 resources changed", publicBucket("site")+"\nquotas: {team-: {bytes: 1KiB}}", "--yes", "--accept-risks")
+		apply(false, "bucket site: an earlier declaration has set policy", "buckets: {}", "--check")
+		clitest.WantOutput(t, true, "matches", declared(t, t.TempDir(), "buckets: {}", "--check")...) // Another file may be partial.
+		apply(false, "(?s)quota is a protection.*--accept-risks", "quotas: {}", "--prune", "--yes")
+
+		clitest.MustRun(t, "bucket", "rm", "site")
+		clitest.MustRun(t, "bucket", "create", "site")
+		d := declare.Call{AcceptRisks: true, Why: "an administrator"}
+		policy := `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:ListBucket","Resource":"arn:aws:s3:::site"}}`
+		if _, err := declare.Buckets.Perform(t.Context(), cluster.Client(), declare.Change, "site", declare.Settings{"policy": policy}, d); err != nil {
+			t.Fatal(err)
+		}
+		apply(true, "matches", "buckets: {}", "--prune", "--check") // No declaration has set anything in the new bucket.
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -11,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // bucketIsMissing reports whether a bucket is known not to exist, so that a write would create it. A write
@@ -47,10 +49,10 @@ func prepareBucket(ctx context.Context, s *client.Session, bucket string) (isNew
 	defer cancel()
 	if !isMisplaced && !l.Buckets[bucket].Removed {
 		if _, err := s.Stat(ctx, reserved.Name(reserved.Marker, bucket)); err != nil { // A missing bucket's marker is pending.
-			return true, nil
+			return true, reservePublishing(ctx, s, bucket)
 		}
 	}
-	_, err = s.MakeBucket(ctx, bucket, client.BucketSpec{Why: command.Invocation()})
+	_, err = s.MakeBucket(ctx, bucket, client.BucketSpec{Why: command.Invocation(), AdminsPublish: true})
 	if errors.Is(err, client.ErrBucketExists) {
 		return false, nil
 	}
@@ -69,6 +71,19 @@ func prepareBucket(ctx context.Context, s *client.Session, bucket string) (isNew
 		return false, fmt.Errorf("create bucket %s with the default redundancy: %w", bucket, err)
 	}
 	return true, nil
+}
+
+// reservePublishing keeps writers from publishing a bucket that an administrator's write is about to create.
+func reservePublishing(ctx context.Context, s *client.Session, bucket string) error {
+	if !peer.Of(s.Client()).IsAdmin() || rights.IsReserved(bucket) {
+		return nil
+	}
+	who := strings.NewReader(reserved.AdminsPublish)
+	ordinary := s.Client().Session(client.SessionOptions{}) // The write's options, such as its encryption, do not apply.
+	if _, err := ordinary.Put(ctx, reserved.Name(reserved.Publishing, bucket), who, who.Size(), client.PutOptions{}); err != nil {
+		return fmt.Errorf("create bucket %s: %w", bucket, err)
+	}
+	return nil
 }
 
 const creationTimeout = 30 * time.Second

@@ -25,9 +25,11 @@ type BucketChange struct {
 	QuotaBytes   *int64 `json:"quota_bytes,omitempty"`
 	QuotaObjects *int64 `json:"quota_objects,omitempty"`
 	// Encryption replaces [Bucket.Encryption]. The layout must have a data key for the name. An administrator's empty name
-	// also exempts the bucket from the cluster's default, whereas a user's empty name returns the bucket to that default.
+	// also exempts the bucket from the cluster's present and future default, unless Inherits is set.
 	// For [DefaultBucket], Encryption replaces [Catalog.DefaultEncryption].
 	Encryption *string `json:"encryption,omitempty"`
+	// Inherits makes an empty Encryption return the bucket to the cluster's default.
+	Inherits bool `json:"inherits,omitempty"`
 	// Compression replaces [Bucket.Compression], but turning compression off leaves NeverCompressed unchanged.
 	Compression Compression `json:"compression,omitempty"`
 

@@ -55,7 +55,7 @@ func (next draft) changeBucket(c *BucketChange) error {
 	}
 	b := c.apply(old)
 	if c.Encryption != nil {
-		b.Unencrypted = b.Encryption == "" && (old.Unencrypted || next.DefaultEncryption != "" && c.By == Requester{})
+		b.Unencrypted = b.Encryption == "" && !c.Inherits && (old.Unencrypted || c.By == Requester{})
 	}
 	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.ObjectLock != old.ObjectLock || b.Encryption != old.Encryption ||
 		b.FileSystemFormat != old.FileSystemFormat || b.Compression != old.Compression || b.Unencrypted != old.Unencrypted {

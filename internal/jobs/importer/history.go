@@ -43,15 +43,14 @@ func (b *bucket) loadHistory(ctx context.Context) error {
 		return err
 	}
 	if b.history = all[b.sourceName()]; b.history == nil {
-		b.history = &history{Began: time.Now().UnixNano()}
+		if b.history, err = b.newHistory(ctx); err != nil {
+			return err
+		}
 		for _, err := range b.session.ListVersions(ctx, b.to, client.ListVersionsOptions{Limit: 1}) {
-			if b.history.Shared = true; err != nil {
+			if err != nil {
 				return err
 			}
-		}
-		_, err := b.session.Stat(ctx, reserved.Name(removedPrefix, b.to))
-		if b.history.Reused = err == nil; err != nil && foci.KindOf(err) != foci.NotFound {
-			return err
+			b.history.Shared = true
 		}
 		if err := b.saveHistory(ctx, nil); err != nil {
 			return err
@@ -59,6 +58,11 @@ func (b *bucket) loadHistory(ctx context.Context) error {
 	}
 	b.origin = b.history.origin(b.sourceName())
 	return nil
+}
+
+func (b *bucket) newHistory(ctx context.Context) (*history, error) {
+	_, err := b.session.Stat(ctx, reserved.Name(removedPrefix, b.to))
+	return &history{Began: time.Now().UnixNano(), Reused: err == nil}, foci.Except(err, foci.NotFound)
 }
 
 // historyTable returns the table of each bucket's histories.

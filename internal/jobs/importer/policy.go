@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"encoding/xml"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/catalog"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/s3store"
 	"github.com/foci-store/foci/internal/s3proto/iam"
 	"github.com/foci-store/foci/internal/s3proto/s3xml"
@@ -24,7 +27,41 @@ const (
 	sourcePolicy = "source policy"
 	// removedPolicy is the value of that entry after the source has removed its policy.
 	removedPolicy = "{}"
+	// blockSetting names the public access block in a [history].
+	blockSetting = "public access block"
 )
+
+// restrictions returns the records with which a new bucket begins: the source's Deny statements and public access block, and
+// a history that lets the import replace them. It skips a setting that it cannot use, because [bucket.copyAccess] reports that.
+func (b *bucket) restrictions(ctx context.Context) (all []client.BucketRecord, err error) {
+	hashes := map[string]string{}
+	if text, _ := b.source.setting(ctx, b.from, "policy", ""); text != nil {
+		rules := policyRules{from: b.from, to: b.to, isMinIO: b.isFromMinIO(), ownerOf: func(account string) owner {
+			o, _ := b.ownerOf(ctx, account)
+			return o
+		}}
+		text, _ = convertPolicy(text, rules, func(Kind, string, ...any) {})
+		if denies, _ := iam.WithoutAllows(text); denies != nil {
+			r := catalog.Policy.NewRecord(b.to, denies)
+			if b.source.isFoci.Load() { // See [bucket.storePolicy].
+				ranks, _ := iam.LoadPolicy(b.to, denies, iam.Dialect).Rank(nil, false)
+				r.Meta = iam.Author{Ranks: ranks}.Meta(iam.Dialect)
+			}
+			all, hashes[policySetting] = append(all, r), settingHash(string(denies))
+		}
+	}
+	text, _ := b.source.setting(ctx, b.from, "publicAccessBlock", "PublicAccessBlockConfiguration")
+	if _, err := catalog.PublicAccessBlock.Parse(b.to, text); text != nil && err == nil {
+		all, hashes[blockSetting] = append(all, catalog.PublicAccessBlock.NewRecord(b.to, text)), settingHash(string(text))
+	}
+	if all == nil {
+		return nil, nil
+	}
+	h, err := b.newHistory(ctx)
+	h.Settings = hashes
+	text, _ = json.Marshal(histories{b.sourceName(): h}) // The type always encodes.
+	return append(all, client.BucketRecord{Kind: reserved.Import, Data: text}), err
+}
 
 // copyAccess copies the public access block and the policy. It fails if the objects could lack the protection of a Deny.
 func (b *bucket) copyAccess(ctx context.Context) error {
@@ -163,7 +200,7 @@ func (b *bucket) copyBlock(ctx context.Context) string {
 		text, _ = xml.Marshal(s3xml.PublicAccessBlock{PublicAccessBlock: block}) // The type has only booleans.
 	}
 	if isComplete || block != inFoci {
-		b.storeDocument(ctx, "public access block", catalog.PublicAccessBlock, text)
+		b.storeDocument(ctx, blockSetting, catalog.PublicAccessBlock, text)
 	}
 	if !b.DryRun { // A block that was set in Foci may remain.
 		inFoci, err = b.catalog.PublicAccessBlock(ctx, b.to)

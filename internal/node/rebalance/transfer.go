@@ -202,8 +202,12 @@ func (f *Filler) propose(ctx context.Context, w *filling, now *layout.Snapshot, 
 	}
 	if err != nil {
 		why := "cannot commit the next layout: " + err.Error()
+		e, ok := errors.AsType[*foci.Error](err)
+		if ok && e.Kind == foci.Busy { // The report already names the disk, which the error names by its backend.
+			why = (&foci.Error{Kind: e.Kind, Msg: e.Msg, Fix: e.Fix, Command: e.Command}).Error()
+		}
 		w.why.Store(&why)
-		if e, ok := errors.AsType[*foci.Error](err); ok && e.Kind == foci.Denied && w.regrouping.Load() != nil { // Compliance retention forbids the next step.
+		if ok && e.Kind == foci.Denied && w.regrouping.Load() != nil { // Compliance retention forbids the next step.
 			w.regrouping.Store(&report.GroupWork{Fraction: 1, Stuck: true, Forbidden: e.Where + ": " + e.Msg})
 		}
 		f.cfg.Log.Debug("cannot commit the next layout of a move yet", "backend", w.to.ID().Short(), "epoch", now.Epoch, "err", err)

@@ -125,7 +125,7 @@ func (b *bucketChange) addSettings(spec *client.BucketSpec) (err error) {
 			return err
 		}
 	}
-	if n.Encryption != b.old.Encryption {
+	if n.Encryption != b.old.Encryption || n.Encryption != "" { // A declared key stays if the cluster's default changes.
 		spec.Encryption = &client.Encryption{Key: n.Encryption}
 	}
 	if n.Compress != b.old.Compress {
@@ -314,11 +314,15 @@ func (b *bucketChange) planEncryption(ctx context.Context) error {
 	if b.old.Encryption == b.next.Encryption && !b.pins("encryption") {
 		return nil
 	}
-	e := client.Encryption{Key: b.next.Encryption}
+	e, inherits := client.Encryption{Key: b.next.Encryption}, slices.Contains(b.reset, "encryption")
 	if e.IsZero() {
 		b.risk("new objects are stored unencrypted")
 	}
-	b.set(protectionPhase(!e.IsZero()), client.BucketSettings{Encryption: &e})
+	change := client.BucketSettings{Encryption: &e}
+	if inherits {
+		change = client.BucketSettings{Encryption: &client.Encryption{}, InheritEncryption: true}
+	}
+	b.set(protectionPhase(!e.IsZero()), change)
 	return b.fail("encryption", b.p.cl.CheckEncryption(ctx, e))
 }
 

@@ -1,6 +1,7 @@
 package declare
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -22,6 +23,9 @@ import (
 //  2. A recorded setting that the declaration omits is a difference. A prune resets that setting to its default.
 //  3. A plan's last step drops the settings that have their default again.
 //
+// Runs with different files share the record, and may be concurrent. Only a prune, which needs all files, therefore forgets
+// a resource that does not exist: another run may be about to create it.
+//
 // A [Request] neither reads nor writes the record.
 
 // resettable lists the settings that can return to a default. All other settings are permanent, are required, or
@@ -42,16 +46,23 @@ var resettable = map[string]struct{ protections, others []string }{
 	},
 }
 
-// settingNames holds the names of settings, such as "quota.bytes", by the name of their resource.
-type settingNames map[string][]string
-
-// memory is a section's record, and a plan's changes to that record.
-type memory struct {
-	stored, added, dropped settingNames
+// declared is the record of one resource.
+type declared struct {
+	Settings []string `json:"settings"` // Settings holds names such as "quota.bytes".
+	File     string   `json:"file"`     // File names the file that has last declared a setting.
+	// Marker is the version of a bucket's marker, if that is known. The record does not apply to a later bucket of that name.
+	Marker string `json:"marker,omitempty"`
 }
 
-func (p *Plan) memoryTable() table.Table[settingNames] {
-	return table.New[settingNames](p.session, reserved.Bucket, reserved.Declared+"settings/")
+// memory is a section's record, and a plan's changes to that record. The keys are the names of resources.
+type memory struct {
+	noun          string
+	stored, added map[string]declared
+	dropped       map[string][]string
+}
+
+func (p *Plan) memoryTable() table.Table[map[string]declared] {
+	return table.New[map[string]declared](p.session, reserved.Bucket, reserved.Declared+"settings/")
 }
 
 // recall reads the record of a section. It returns nil if the plan records nothing.
@@ -64,8 +75,40 @@ func (p *Plan) recall(ctx context.Context, key, noun string) (*memory, error) {
 		p.options.Notify(fmt.Sprintf("the record of the declared settings of the %s is damaged; clear omitted settings in the declaration", key))
 		err = nil
 	}
-	p.memories[key] = &memory{stored, settingNames{}, settingNames{}}
-	return p.memories[key], err
+	if err != nil {
+		return nil, err
+	}
+	for name, d := range stored {
+		if d.Marker == "" {
+			continue
+		}
+		if marker, err := p.catalog().Marker(ctx, name); err != nil {
+			return nil, err
+		} else if marker != d.Marker {
+			delete(stored, name)
+		}
+	}
+	p.memories[key] = &memory{noun, stored, map[string]declared{}, map[string][]string{}}
+	return p.memories[key], nil
+}
+
+// trackUndeclared handles a recorded resource that the declaration lacks, and reports whether a prune resets its settings.
+func (p *Plan) trackUndeclared(m *memory, name string, remains bool, files []*file) bool {
+	i, d := id{m.noun, name}, m.stored[name]
+	switch e := p.byID[i]; {
+	case !p.options.Prune:
+		if remains && e == nil && slices.ContainsFunc(files, func(f *file) bool { return f.name == d.File }) {
+			p.Omitted = append(p.Omitted, fmt.Sprintf("%v: an earlier declaration has set %s, and this declaration omits the %s", i, strings.Join(d.Settings, ", "), m.noun))
+		}
+	case remains:
+		return e == nil
+	default:
+		if e != nil && m.noun == aQuota {
+			e.risk("the quota is a protection, which the prune removes")
+		}
+		m.dropped[name] = d.Settings
+	}
+	return false
 }
 
 // leavesOf is like fieldsOf, but replaces a nested struct by its fields.
@@ -95,8 +138,8 @@ func (p *Plan) track(m *memory, e *entry, blank, next any) {
 		switch {
 		case !protects && !slices.Contains(r.others, setting):
 		case isDeclared && !isDefault:
-			m.added[e.name] = append(m.added[e.name], f.name)
-		case !slices.Contains(m.stored[e.name], f.name):
+			m.added[e.name] = declared{Settings: append(m.added[e.name].Settings, f.name), File: e.file.name}
+		case !slices.Contains(m.stored[e.name].Settings, f.name):
 		case isDefault || e.isNew():
 			m.dropped[e.name] = append(m.dropped[e.name], f.name)
 		default:
@@ -104,7 +147,7 @@ func (p *Plan) track(m *memory, e *entry, blank, next any) {
 			if !p.options.Prune {
 				continue
 			}
-			if protects || p.denies(setting, f.value) {
+			if isExemption := setting == "encryption" && f.value.IsZero(); protects && !isExemption || p.denies(setting, f.value) {
 				e.risk("the omitted setting %s is a protection, which the prune removes", f.name)
 			}
 			e.reset = append(e.reset, f.name)
@@ -150,19 +193,12 @@ func (p *Plan) record(ctx context.Context, isDone bool) error {
 	records.IgnoreDamage, records.RetryUnknown = true, true
 	for _, key := range slices.Sorted(maps.Keys(p.memories)) {
 		m := p.memories[key]
-		err := records.Update(ctx, key, func(stored *settingNames, _ foci.Version) (table.Action, error) {
-			next := settingNames{}
-			maps.Copy(next, *stored)
-			for name, added := range m.added {
-				next[name] = sorted(slices.Concat(next[name], added))
-			}
-			if isDone {
-				for name, dropped := range m.dropped {
-					next[name] = without(next[name], dropped)
-				}
-			}
-			maps.DeleteFunc(next, func(_ string, settings []string) bool { return len(settings) == 0 })
-			if maps.EqualFunc(next, *stored, slices.Equal) {
+		if err := p.noteMarkers(ctx, m); err != nil {
+			return err
+		}
+		err := records.Update(ctx, key, func(stored *map[string]declared, _ foci.Version) (table.Action, error) {
+			next := m.applyTo(*stored, isDone)
+			if len(next)+len(*stored) == 0 || reflect.DeepEqual(next, *stored) {
 				return table.Keep, nil
 			}
 			*stored = next
@@ -173,4 +209,39 @@ func (p *Plan) record(ctx context.Context, isDone bool) error {
 		}
 	}
 	return nil
+}
+
+// noteMarkers adds the markers that the plan's buckets have by now.
+func (p *Plan) noteMarkers(ctx context.Context, m *memory) (err error) {
+	for name, d := range m.added {
+		d.Marker = cmp.Or(d.Marker, m.stored[name].Marker)
+		if m.noun == aBucket && d.Marker == "" {
+			if d.Marker, err = p.catalog().Marker(ctx, name); err != nil {
+				return err
+			}
+		}
+		m.added[name] = d
+	}
+	return nil
+}
+
+// applyTo returns a record with the plan's changes.
+func (m *memory) applyTo(stored map[string]declared, isDone bool) map[string]declared {
+	next := map[string]declared{}
+	maps.Copy(next, stored)
+	for name, d := range m.added {
+		if old := next[name]; old.Marker == "" || old.Marker == d.Marker {
+			d.Settings = slices.Concat(old.Settings, d.Settings)
+		}
+		d.Settings = sorted(d.Settings)
+		next[name] = d
+	}
+	for name, dropped := range m.dropped {
+		if d := next[name]; isDone {
+			d.Settings = without(d.Settings, dropped)
+			next[name] = d
+		}
+	}
+	maps.DeleteFunc(next, func(_ string, d declared) bool { return len(d.Settings) == 0 })
+	return next
 }

@@ -190,7 +190,7 @@ func (p *Plan) protectProvisioned(ctx context.Context) error {
 	for _, name := range names {
 		if _, exists := p.old.Users[name]; exists && !p.declaration.lists("users", name) {
 			p.protected[id{aUser, name}] = true
-			p.options.Notify(fmt.Sprintf("user %s is not pruned, because a container or the Helm chart has declared it; use foci user rm", name))
+			p.options.Notify(fmt.Sprintf("user %s is not pruned, because foci serve, a container or the Helm chart has created it; use foci user rm", name))
 		}
 	}
 	return err

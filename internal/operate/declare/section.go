@@ -100,11 +100,8 @@ func (s sectionOf[T]) merge(ctx context.Context, p *Plan) error {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.stored)) {
-		i := id{s.noun, name}
-		if _, remains := all[name]; !remains {
-			m.dropped[name] = m.stored[name]
-		} else if p.options.Prune && p.byID[i] == nil { // The resource is never pruned, but its declared settings are.
-			e := &entry{id: i, file: files[0], key: child(files[0].root, s.key), node: &yaml.Node{Kind: yaml.MappingNode}}
+		if _, remains := all[name]; p.trackUndeclared(m, name, remains, files) { // The resource is never pruned, but its declared settings are.
+			e := &entry{id: id{s.noun, name}, file: files[0], key: child(files[0].root, s.key), node: &yaml.Node{Kind: yaml.MappingNode}}
 			if err := s.mergeResource(p, m, e); err != nil {
 				return err
 			}
