@@ -31,6 +31,14 @@ func (v Version) Compare(w Version) int {
 // Less reports whether v is older than w.
 func (v Version) Less(w Version) bool { return v.Compare(w) < 0 }
 
+// Later returns the later of two versions.
+func Later(v, w Version) Version {
+	if v.Less(w) {
+		return w
+	}
+	return v
+}
+
 // Next returns the smallest version above v. Use it to continue reading a log after v.
 func (v Version) Next() Version {
 	if v.Nonce++; v.Nonce == 0 {

@@ -154,9 +154,13 @@ func (r *s3Records) confirm(ctx context.Context) error {
 	return r.errAlreadyRemoved()
 }
 
-// ensureMarker writes the marker if the bucket has none.
+// ensureMarker writes the marker if the bucket has none. The setting of the publishers needs no marker, because it is harmless
+// without its bucket, and the marker's tombstone would prevent a full restore.
 func (r *s3Records) ensureMarker(ctx context.Context) error {
-	if !r.marker.IsZero() && !r.isPending {
+	others := *r
+	others.settings = slices.Clone(r.settings)
+	others.settings[slices.Index(reserved.Settings, reserved.Publishing)] = foci.Version{}
+	if !r.isPending && (!r.marker.IsZero() || !others.hasSettings() && !r.hasUploads()) {
 		return nil
 	}
 	if r.isPending { // A final marker would put the unfinished creation's ACL in force.

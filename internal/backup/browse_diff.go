@@ -92,7 +92,7 @@ func (b *Browser) listForDiff(ctx context.Context, l Listing, other *Browser, ad
 		if l.Bucket != "" && l.Bucket != files.Bucket {
 			continue
 		}
-		if err := ignoreNotFound(b.listFiles(ctx, files, add)); err != nil {
+		if err := foci.Except(b.listFiles(ctx, files, add), foci.NotFound); err != nil {
 			return err
 		}
 	}

@@ -126,7 +126,7 @@ func (c *cluster) pausedJobs(ctx context.Context, s *client.Session, began time.
 		return nil, nil
 	}
 	if err != nil {
-		return nil, ignoreNotFound(err)
+		return nil, foci.Except(err, foci.NotFound)
 	}
 	if text, err = job.Restored(text); err != nil {
 		c.failures.add(fmt.Errorf("%s: %w", c.omit("", "the mirrors and notification rules are not in the backup"), err))

@@ -31,7 +31,7 @@ func (r *restoring) restoreExports(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, r.patience)
 			defer cancel()
 			if isSkipped {
-				return ignoreNotFound(r.client.RemoveBucket(ctx, name, client.BucketOptions{Why: restoreReason}))
+				return foci.Except(r.client.RemoveBucket(ctx, name, client.BucketOptions{Why: restoreReason}), foci.NotFound)
 			}
 			return holdExport(ctx, r.done.s, name, e)
 		})

@@ -140,7 +140,7 @@ func (r *restoring) exists(ctx context.Context, n foci.Name) (found bool, err er
 	err = r.retry(ctx, n.String, func(int) error {
 		_, err := s.Stat(ctx, n)
 		found = err == nil
-		return ignoreNotFound(err)
+		return foci.Except(err, foci.NotFound)
 	})
 	return found, err
 }

@@ -139,7 +139,7 @@ func (r *restoring) holdOwnUsers(ctx context.Context) error {
 				err = held.Put(ctx, r.done.s, held.User, name, nil)
 			}
 		}
-		if ignoreNotFound(err) != nil {
+		if foci.Except(err, foci.NotFound) != nil {
 			return err
 		}
 	}

@@ -30,10 +30,6 @@ func lockedBuckets(m *archive.Description) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.Settings)), func(name string) bool { return !m.Settings[name].ObjectLock.Enabled })
 }
 
-func ignoreNotFound(err error) error {
-	return foci.Except(err, foci.NotFound)
-}
-
 func verifyLocks(ctx context.Context, m *archive.Manifest, dir string, o *Options) error {
 	defer o.Progress.Bytes.Add(m.Locks.Size)
 	return archive.ReadLocks(o.fs, dir, m.Locks, func(*archive.VersionLock) error { return context.Cause(ctx) })
@@ -70,7 +66,7 @@ func (r *restoring) applyLocks(ctx context.Context) error {
 		eg.Go(func() error {
 			describe := func() string { return fmt.Sprintf("the lock of %v, version %s", l.Name(), l.Version) }
 			// The backup may lack a version that was written while it ran.
-			return r.failures.tolerate(r.retry(applying, describe, func(int) error { return ignoreNotFound(applyLock(applying, s, l)) }))
+			return r.failures.tolerate(r.retry(applying, describe, func(int) error { return foci.Except(applyLock(applying, s, l), foci.NotFound) }))
 		})
 		return context.Cause(applying)
 	}, r.failures.add)

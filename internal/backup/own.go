@@ -85,7 +85,7 @@ func (p *progress) adoptUsers(ctx context.Context, replaced replacedUsers) error
 		if err == nil && !isAdmin {
 			err = users.AdoptRecord(ctx, name, content)
 		}
-		if ignoreNotFound(err) != nil {
+		if foci.Except(err, foci.NotFound) != nil {
 			return err
 		}
 		p.mu.Lock()

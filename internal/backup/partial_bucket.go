@@ -173,7 +173,7 @@ func (p *partial) restoreLocks(ctx context.Context) error {
 	read := p.from.locks(applying, p.Selection, func(l *archive.VersionLock) error {
 		eg.Go(func() error {
 			describe := func() string { return fmt.Sprintf("the lock of %v, version %s", p.target(l.Name()), l.Version) }
-			return p.failures.tolerate(p.retry(applying, describe, func(int) error { return ignoreNotFound(p.restoreLock(applying, l)) }))
+			return p.failures.tolerate(p.retry(applying, describe, func(int) error { return foci.Except(p.restoreLock(applying, l), foci.NotFound) }))
 		})
 		return context.Cause(applying)
 	}, p.failures.add)

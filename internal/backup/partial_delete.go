@@ -171,7 +171,7 @@ func (p *partial) deleteUnchanged(ctx context.Context, n foci.Name, s *surplus, 
 	}
 	o, err := p.session.Open(ctx, n, client.OpenOptions{})
 	if err != nil {
-		return ignoreNotFound(err)
+		return foci.Except(err, foci.NotFound)
 	}
 	defer func() { _ = o.Close() }() // The object was only read.
 	switch now := o.Info(); {
@@ -192,5 +192,5 @@ func (p *partial) deleteUnchanged(ctx context.Context, n foci.Name, s *surplus, 
 		p.failures.add(fmt.Errorf("%v has changed during the restore, so it is not deleted", n))
 		return nil
 	}
-	return ignoreNotFound(err)
+	return foci.Except(err, foci.NotFound)
 }

@@ -64,7 +64,7 @@ func (p *partial) skipSessions(ctx context.Context) error {
 	n := foci.Name{Bucket: p.ToBucket, Key: fsformat.CounterKey}
 	o, err := fscopy.GetObject(ctx, p.session, n)
 	if err != nil {
-		return ignoreNotFound(err)
+		return foci.Except(err, foci.NotFound)
 	}
 	counter, err := fsformat.DecodeCounter(o.Data)
 	if err != nil {
@@ -88,10 +88,10 @@ func (p *partial) requireVacant(ctx context.Context, progress foci.Name, origin 
 	began, _, err := fscopy.Get(ctx, p.session, progress)
 	if err == nil && string(began) == origin && p.client.Bucket(p.ToBucket).FileSystem {
 		if _, err = p.session.Stat(ctx, foci.Name{Bucket: p.ToBucket, Key: fsformat.SuperKey}); err != nil {
-			return ignoreNotFound(err)
+			return foci.Except(err, foci.NotFound)
 		}
 	}
-	return cmp.Or(ignoreNotFound(err), error(&foci.Error{
+	return cmp.Or(foci.Except(err, foci.NotFound), error(&foci.Error{
 		Kind: foci.Invalid, Where: "bucket " + p.ToBucket, Msg: "it is not empty, and a file system is never restored over existing data",
 		Fix: "restore files into a running file system with --path, choose another name with --as, or remove the file system with foci fs rm",
 	}))

@@ -362,7 +362,7 @@ func (r *objectRestore) compare(ctx context.Context, v *savedVersion) (exists, s
 		return true, false, nil
 	}
 	if err != nil || info.Size != v.size || !v.hasMeta(info.Meta) {
-		return err == nil, false, ignoreNotFound(err)
+		return err == nil, false, foci.Except(err, foci.NotFound)
 	}
 	// The same version has the same content, unless that content is damaged. Only Overwrite could replace damaged
 	// content, so skip the comparison without it.
@@ -371,7 +371,7 @@ func (r *objectRestore) compare(ctx context.Context, v *savedVersion) (exists, s
 	}
 	now, err := r.session.Get(ctx, r.name, client.GetOptions{})
 	if err != nil {
-		return volume.IsDamaged(err), false, ignoreDamage(ignoreNotFound(err))
+		return volume.IsDamaged(err), false, ignoreDamage(foci.Except(err, foci.NotFound))
 	}
 	defer func() { _ = now.Close() }() // The object was only read.
 	if now.Version != info.Version {

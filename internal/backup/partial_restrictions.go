@@ -60,14 +60,14 @@ func (r *objectRestore) newestContent(ctx context.Context) (_ *objmeta.Attribute
 		}
 		info, err := r.session.Stat(ctx, r.name)
 		if err != nil {
-			return nil, false, ignoreDamage(ignoreNotFound(err))
+			return nil, false, ignoreDamage(foci.Except(err, foci.NotFound))
 		}
 		return objmeta.Decode(info.Meta), true, nil
 	}
 	isCurrent = true
 	for v, err := range r.session.Versions(ctx, r.name) {
 		if err != nil {
-			return nil, false, ignoreDamage(ignoreNotFound(err))
+			return nil, false, ignoreDamage(foci.Except(err, foci.NotFound))
 		}
 		if !v.DeleteMarker {
 			return objmeta.Decode(v.Meta), isCurrent, nil

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -100,11 +101,7 @@ func (w *nodeWatch) publish() []peer.NodeStatus {
 			all = append(all, n.status)
 		}
 	}
-	for id := range w.known {
-		if l.Node(id) == nil {
-			delete(w.known, id)
-		}
-	}
+	maps.DeleteFunc(w.known, func(id foci.NodeID, _ watched) bool { return l.Node(id) == nil })
 	w.nodes.set(all, nil) // Holding mu keeps an older list from replacing a newer list.
 	return all
 }

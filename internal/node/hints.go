@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/repair"
@@ -46,10 +47,7 @@ type hintDelivery struct {
 
 // deliverSoon starts a round of deliveries. It never blocks.
 func (hd *hintDelivery) deliverSoon() {
-	select {
-	case hd.hinted <- struct{}{}:
-	default:
-	}
+	wait.Signal(hd.hinted)
 }
 
 // deliverHints sends other groups the records that they have missed (hinted handoff),

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 // minRoundPause limits the rate of the rounds of refreshes that writes request.
@@ -44,10 +45,7 @@ func (q *refreshQueue) request(names ...string) (ended []chan struct{}) {
 }
 
 func (q *refreshQueue) wake() {
-	select {
-	case q.woken <- struct{}{}:
-	default:
-	}
+	wait.Signal(q.woken)
 }
 
 // begin returns the names whose refresh begins. The caller must call [refreshQueue.end] for each of them.

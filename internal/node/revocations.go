@@ -25,10 +25,7 @@ func (e *env) enforceRevocations(l *layout.Layout) {
 	if !e.cfg.Auth.Certificates().SetRevoked(l.Revocations.Entries()) {
 		return
 	}
-	select {
-	case e.revocationsChanged <- struct{}{}:
-	default:
-	}
+	wait.Signal(e.revocationsChanged)
 }
 
 // RevocationsChanged returns a channel that gets a value when the cluster's revocations have changed. The channel is for

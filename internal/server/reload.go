@@ -5,15 +5,13 @@ import (
 
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 // Reload makes the server read its settings again, in the background. The server applies the settings that can change at
 // run time, and logs the changed settings that need a restart.
 func (s *Server) Reload() {
-	select {
-	case s.reloads <- struct{}{}:
-	default: // A reload is already pending, and will read the same files.
-	}
+	wait.Signal(s.reloads) // A reload is already pending, and will read the same files.
 }
 
 func (s *Server) serveReloads() {

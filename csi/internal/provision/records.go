@@ -168,11 +168,3 @@ func (c catalog[R]) page(ctx context.Context, token string, limit int, keep func
 }
 
 func is(kind foci.Kind, err error) bool { return err != nil && foci.KindOf(err) == kind }
-
-// unless drops an error of the given kind.
-func unless(kind foci.Kind, err error) error {
-	if is(kind, err) {
-		return nil
-	}
-	return err
-}

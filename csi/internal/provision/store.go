@@ -171,7 +171,7 @@ func (s *Store) refuseForeign(ctx context.Context, id string) error {
 		return nil
 	}
 	if err := s.CheckFileSystem(ctx, id); err != nil {
-		return unless(foci.NotFound, err)
+		return foci.Except(err, foci.NotFound)
 	}
 	return &foci.Error{
 		Kind: foci.PreconditionFailed, Where: "file system " + id, Msg: "is not deleted, because the driver did not create it",
@@ -184,7 +184,7 @@ func (s *Store) refuseMounted(ctx context.Context, id string) error {
 	if err == nil && summary.ActiveMounts() > 0 {
 		return &foci.Error{Kind: foci.PreconditionFailed, Where: "volume " + id, Msg: "is mounted or is being copied", Fix: "run foci fs stat " + id + " to list the mounts"}
 	}
-	return unless(foci.NotFound, err)
+	return foci.Except(err, foci.NotFound)
 }
 
 // release changes a volume's record. If nothing needs the volume afterwards, it deletes the buckets and then the record.

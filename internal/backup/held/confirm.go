@@ -230,7 +230,7 @@ func (c *Choice) revoke(ctx context.Context, s *client.Session, it *Item) error 
 	case Provider:
 		return account.Users{Session: s}.RemoveKeysOfProvider(ctx, it.Name)
 	case Export: // The export's settings would look like an empty bucket.
-		return ignore(foci.NotFound, s.Client().RemoveBucket(ctx, it.Name, client.BucketOptions{Why: reason}))
+		return foci.Except(s.Client().RemoveBucket(ctx, it.Name, client.BucketOptions{Why: reason}), foci.NotFound)
 	}
 	return nil
 }

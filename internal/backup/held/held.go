@@ -136,7 +136,7 @@ func PutJSON(ctx context.Context, s *client.Session, k Kind, name string, v any)
 
 // Create stores a record in its place, unless that record exists.
 func Create(ctx context.Context, s *client.Session, n foci.Name, r Record) error {
-	return ignore(foci.PreconditionFailed, write(ctx, s, n, r, client.PutOptions{IfAbsent: true}))
+	return foci.Except(write(ctx, s, n, r, client.PutOptions{IfAbsent: true}), foci.PreconditionFailed)
 }
 
 func write(ctx context.Context, s *client.Session, n foci.Name, r Record, o client.PutOptions) error {
@@ -149,15 +149,8 @@ func write(ctx context.Context, s *client.Session, n foci.Name, r Record, o clie
 func Read(ctx context.Context, s *client.Session, n foci.Name) (Record, foci.Version, error) {
 	o, err := s.Get(ctx, n, client.GetOptions{})
 	if err != nil {
-		return Record{}, foci.Version{}, ignore(foci.NotFound, err)
+		return Record{}, foci.Version{}, foci.Except(err, foci.NotFound)
 	}
 	data, err := io.ReadAll(o)
 	return Record{data, o.Meta}, o.Version, errors.Join(err, o.Close())
-}
-
-func ignore(k foci.Kind, err error) error {
-	if err != nil && foci.KindOf(err) == k {
-		return nil
-	}
-	return err
 }

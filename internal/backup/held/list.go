@@ -231,7 +231,7 @@ func (in *inspector) user(ctx context.Context, it *Item) (string, error) {
 	user, err := users.Find(ctx, it.Name)
 	switch {
 	case err != nil:
-		return "", ignore(foci.NotFound, err)
+		return "", foci.Except(err, foci.NotFound)
 	case it.Kind == Secret && user.HasSecretOf(it.record.Data), it.Kind == User && !user.Held:
 		return "", nil
 	case it.Kind == Secret:
@@ -258,13 +258,13 @@ func (in *inspector) user(ctx context.Context, it *Item) (string, error) {
 		rights = "no rights"
 	}
 	return rights + listing("; policies", user.Policies) + listing("; user groups", user.Groups) + listing("; named keys", keys) +
-		listing("; roles", roles), ignore(foci.Corrupt, err)
+		listing("; roles", roles), foci.Except(err, foci.Corrupt)
 }
 
 func (in *inspector) userGroup(ctx context.Context, it *Item) (string, error) {
 	switch g, err := (account.UserGroups{Session: in.s}).Get(ctx, it.Name); {
 	case err != nil:
-		return "", ignore(foci.NotFound, err)
+		return "", foci.Except(err, foci.NotFound)
 	case !g.Held:
 		return "", nil
 	case g.Disabled:

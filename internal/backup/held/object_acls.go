@@ -73,5 +73,5 @@ func grantObjectACL(ctx context.Context, s *client.Session, bucket string, conte
 	if errors.Is(err, errChanged) {
 		return nil
 	}
-	return ignore(foci.NotFound, err)
+	return foci.Except(err, foci.NotFound)
 }

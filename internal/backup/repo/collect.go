@@ -3,6 +3,7 @@ package repo
 import (
 	"cmp"
 	"context"
+	"maps"
 	"path"
 	"slices"
 	"time"
@@ -251,11 +252,7 @@ func (c *collector) sweep(ctx context.Context) error {
 // mark removes a root's files from c.files. The read argument holds the layers whose packs are already marked.
 func (c *collector) mark(ctx context.Context, r root, read map[string]bool) error {
 	if r.draft {
-		for name := range c.files {
-			if name[:len(r.id)] == r.id {
-				delete(c.files, name)
-			}
-		}
+		maps.DeleteFunc(c.files, func(name string, _ int64) bool { return name[:len(r.id)] == r.id })
 	}
 	for p := range c.roots[r].AllParts() {
 		if p.Dir != path.Base(c.dir) || len(p.Layers) == 0 {

@@ -13,3 +13,11 @@ func For(ctx context.Context, d time.Duration) bool {
 	}
 	return ctx.Err() == nil
 }
+
+// Signal wakes the goroutine that receives from a channel with a capacity of one. It does nothing if a signal is pending.
+func Signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

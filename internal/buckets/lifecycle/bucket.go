@@ -112,7 +112,7 @@ func (b *Bucket) removeCurrent(ctx context.Context, r rule, info *client.Info) e
 	if info.Appends > 0 {
 		o, err := b.Session.Open(ctx, info.Name, client.OpenOptions{})
 		if err != nil {
-			return ignoreNotFound(err)
+			return foci.Except(err, foci.NotFound)
 		}
 		defer o.Close()
 		if opened := o.Info(); opened.Written != info.Written || opened.Appends != info.Appends {

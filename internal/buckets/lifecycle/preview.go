@@ -160,7 +160,7 @@ func (s *stage) drop(v *client.ObjectVersion) {
 	}
 	switch locked, err := s.p.locked(s.p.ctx, foci.Name{Bucket: s.p.Name, Key: v.Key}, v.ID); {
 	case err != nil:
-		s.p.err = cmp.Or(s.p.err, ignoreNotFound(err))
+		s.p.err = cmp.Or(s.p.err, foci.Except(err, foci.NotFound))
 	case locked:
 		s.next.add(v)
 	default:

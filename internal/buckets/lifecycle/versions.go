@@ -104,7 +104,7 @@ func (b *Bucket) finishKey(ctx context.Context, n foci.Name, s *sieve, expired *
 		for v, err := range b.Session.Versions(ctx, n) {
 			if err != nil {
 				expired.take()
-				return ignoreNotFound(err)
+				return foci.Except(err, foci.NotFound)
 			}
 			s.add(&v)
 		}
@@ -120,17 +120,17 @@ func (b *Bucket) deleteVersion(ctx context.Context, r rule, n foci.Name, e expir
 	id := client.VersionID(e.version.String())
 	if !e.marker {
 		if locked, err := b.locked(ctx, n, id); err != nil || locked {
-			return ignoreNotFound(err)
+			return foci.Except(err, foci.NotFound)
 		}
 	}
 	if len(r.Filter.Tags) > 0 {
 		if v, err := b.Session.StatVersion(ctx, n, id); err != nil || !r.selects(v.Size, v.Meta) {
-			return ignoreNotFound(err)
+			return foci.Except(err, foci.NotFound)
 		}
 	}
 	if !e.successor.IsZero() {
 		if _, err := b.Session.StatVersion(ctx, n, client.VersionID(e.successor.String())); err != nil {
-			return ignoreNotFound(err)
+			return foci.Except(err, foci.NotFound)
 		}
 	}
 	// Corrupt means that the current version is damaged. The old version then stays, and must not block the later keys.
@@ -138,7 +138,7 @@ func (b *Bucket) deleteVersion(ctx context.Context, r rule, n foci.Name, e expir
 	if kind := foci.KindOf(err); kind == foci.PreconditionFailed || kind == foci.Corrupt || errors.Is(err, foci.ErrLocked) {
 		return nil
 	}
-	return ignoreNotFound(err)
+	return foci.Except(err, foci.NotFound)
 }
 
 // locked reports whether object lock protects a version with content at b.Now. The replicas decide by their own
@@ -149,8 +149,4 @@ func (b *Bucket) locked(ctx context.Context, n foci.Name, id client.VersionID) (
 	}
 	lock, err := b.Session.ObjectLock(ctx, n, id)
 	return lock.LegalHold || lock.RetainUntil.After(b.Now), err
-}
-
-func ignoreNotFound(err error) error {
-	return foci.Except(err, foci.NotFound)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -94,10 +95,7 @@ func (k *Keeper) Close() error {
 // Adopted notifies the Keeper that the node has a new layout, which may have
 // changed the set of keepers.
 func (k *Keeper) Adopted() {
-	select {
-	case k.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(k.wake)
 }
 
 // Serve handles a message that another node sent with Host.Call. The from argument identifies the

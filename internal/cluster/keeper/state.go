@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
@@ -51,10 +52,7 @@ func (s *state) set(c *change) {
 	r := &s.recent[c.epoch%foci.Epoch(len(s.recent))]
 	r.epoch, r.proposal = c.epoch, c.proposal
 	s.mu.Unlock()
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
+	wait.Signal(s.changed)
 }
 
 // Apply implements [raft.FSM]. It returns nil if the entry's layout has become

@@ -111,12 +111,8 @@ func (s *Snapshot) Quorum(groups []foci.Group, need int) *ring.Quorum {
 // IsMoving reports whether a backend of any group is taking over the objects that have the given ID
 // prefix.
 func (s *Snapshot) IsMoving(prefix uint64) bool {
-	for i := range s.Moves {
-		if slices.ContainsFunc(s.Moves[i].TokenRanges, func(a TokenRange) bool { return a.onRing().Contains(prefix) }) {
-			return true
-		}
-	}
-	return false
+	holds := func(a TokenRange) bool { return a.onRing().Contains(prefix) }
+	return slices.ContainsFunc(s.Moves, func(m Move) bool { return slices.ContainsFunc(m.TokenRanges, holds) })
 }
 
 // Needs reports whether a backend must keep an object: the backend owns the object, or is the

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -28,10 +29,7 @@ type gossip struct {
 
 // wake starts a round of gossip.
 func (g *gossip) wake() {
-	select {
-	case g.kick <- struct{}{}:
-	default:
-	}
+	wait.Signal(g.kick)
 }
 
 // run gossips until the process ends.

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/lockorder"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -164,10 +165,7 @@ func (l *layouts) download(from *mesh.Link) ([]byte, error) {
 // called.
 func (l *layouts) NeedLayout(epoch foci.Epoch, deadline time.Duration, notify func(*layout.Snapshot)) {
 	l.add(layoutWaiter{epoch, deadline, notify})
-	select {
-	case l.needed <- struct{}{}:
-	default:
-	}
+	wait.Signal(l.needed)
 	if s := l.Layout(); s != nil {
 		l.notifyWaiters(s)
 	}

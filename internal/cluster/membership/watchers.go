@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/lockorder"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -81,10 +82,7 @@ func (w *watchers) park(n *watcher) {
 		return
 	}
 	w.waiting[n] = struct{}{}
-	select {
-	case w.parked <- struct{}{}:
-	default:
-	}
+	wait.Signal(w.parked)
 }
 
 // unpark removes a pending watch; mu is held.
@@ -126,10 +124,7 @@ func (w *watchers) linkUp(id foci.NodeID) {
 
 // wake makes the run goroutine respond to the watches that are out of date.
 func (w *watchers) wake() {
-	select {
-	case w.kick <- struct{}{}:
-	default:
-	}
+	wait.Signal(w.kick)
 }
 
 // run responds to watches until the process ends.

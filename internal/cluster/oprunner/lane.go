@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/base/lockorder"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	core "github.com/foci-store/foci/internal/core/operation"
 	"github.com/foci-store/foci/internal/core/txn"
@@ -59,10 +60,7 @@ func (l *lane) step(event func(out []core.Effect, now time.Duration) []core.Effe
 		l.execute(&out[i])
 	}
 	if quiet {
-		select {
-		case l.drained <- struct{}{}:
-		default:
-		}
+		wait.Signal(l.drained)
 	}
 	clear(out)
 	*buf = out

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -16,10 +15,6 @@ func (p *Peer) BackupKey(ctx context.Context, d *keyring.DataKey, wrapped []byte
 	if err != nil {
 		return key, err
 	}
-	err = p.AnyNode(func(n foci.NodeID) error {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		defer cancel()
-		return p.ask(ctx, n, wire.MethodBackupKey, &wire.BackupKey{DataKey: text, Wrapped: wrapped}, &key)
-	})
-	return key, p.Layout().NameNodesIn(err)
+	err = p.askAny(ctx, wire.MethodBackupKey, &wire.BackupKey{DataKey: text, Wrapped: wrapped}, &key)
+	return key, err
 }

@@ -56,7 +56,7 @@ func (r *returner) matchContent(s *scan, i int) {
 		r.roles[i], s.diverged, s.stray = fresh, true, false
 		return
 	}
-	s.frontier, s.high, s.stray = i, later(s.high, c.High), c.Holds < max(s.top, 0)
+	s.frontier, s.high, s.stray = i, foci.Later(s.high, c.High), c.Holds < max(s.top, 0)
 	if c.Holds >= 0 {
 		r.pair(i, c.Holds)
 	}

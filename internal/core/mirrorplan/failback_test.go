@@ -74,7 +74,7 @@ func (f *failover) failBack(t *testing.T) {
 		f.recorded[id], f.recorded[copied.id] = true, true
 		for _, below := range f.to.items[:fetch.Copy] {
 			if below.stamp != nil {
-				high = later(high, below.stamp.High)
+				high = foci.Later(high, below.stamp.High)
 			}
 		}
 		if copied.content != "" {

@@ -72,7 +72,7 @@ func (k *Key) Boundary(c *Copy, floor foci.Version) bool {
 
 // StampFor returns the stamp, not yet sealed, for a copy of v.
 func (k *Key) StampFor(v *Version, high foci.Version) *Stamp {
-	s := &Stamp{Version: v.ID, Sum: v.Sum, High: later(high, v.ID), Origin: v.origin(), Path: []uint64{k.Mirror}}
+	s := &Stamp{Version: v.ID, Sum: v.Sum, High: foci.Later(high, v.ID), Origin: v.origin(), Path: []uint64{k.Mirror}}
 	if v.Stamp != nil {
 		s.Path = slices.Concat(v.Stamp.Path[max(0, len(v.Stamp.Path)+1-MaxPath):], s.Path)
 	}
@@ -82,13 +82,6 @@ func (k *Key) StampFor(v *Version, high foci.Version) *Stamp {
 // Returned reports whether a version was copied from this mirror's destination with its metadata intact. A plan needs all
 // copies to determine whether a client or a loop of mirrors made that copy, so the caller must not stop at a boundary.
 func (k *Key) Returned(v *Version) bool { return k.Owns(&Copy{Stamp: v.Stamp}) }
-
-func later(a, b foci.Version) foci.Version {
-	if a.Less(b) {
-		return b
-	}
-	return a
-}
 
 // Action is the kind of a [Step].
 type Action uint8

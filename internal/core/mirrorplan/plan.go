@@ -110,7 +110,7 @@ func (p *planner) match() {
 		if e.source >= 0 {
 			p.Pairs = append(p.Pairs, Pair{e.source, i, e.upstream})
 		}
-		p.entries, p.high = append(p.entries, e), later(p.high, e.high)
+		p.entries, p.high = append(p.entries, e), foci.Later(p.high, e.high)
 	}
 }
 
@@ -183,7 +183,7 @@ func (p *planner) top() (e *entry, markers int) {
 
 func (p *planner) put(a Action, i int) {
 	v := &p.Source[i]
-	p.high, p.held[i] = later(p.high, v.ID), true
+	p.high, p.held[i] = foci.Later(p.high, v.ID), true
 	p.Steps = append(p.Steps, Step{Action: a, Source: i, High: p.high})
 	p.entries = append(p.entries, entry{copy: -1, own: true, source: i, high: p.high, direct: v.Stamp == nil})
 }
@@ -252,7 +252,7 @@ func (p *planner) removeDeleted() {
 		case e.own && e.source < 0:
 			gone = append(gone, i)
 		case e.source >= 0:
-			closeRun(later(low, e.high), false)
+			closeRun(foci.Later(low, e.high), false)
 		}
 		below = &p.entries[i]
 	}

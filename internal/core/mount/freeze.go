@@ -71,7 +71,7 @@ func (v *freezeView) watch(t *task, obj object) {
 			}
 			wait = v.cfg.pollInterval()
 		}
-		known := newer(seen, obj.version)
+		known := foci.Later(seen, obj.version)
 		// During a freeze the wait is short, and on a slow link it always times out before the response arrives.
 		// The object is therefore read again after every such wait.
 		if seen = t.await(fsformat.FreezeKey, known, wait); seen != known || v.current.Owner != 0 {

@@ -158,7 +158,7 @@ func (lt *leaseTable) watchRecalls(t *task) {
 			continue
 		}
 		obj := t.get(lt.session.id.RecallKey())
-		seen = newer(version, obj.version)
+		seen = foci.Later(version, obj.version)
 		lt.recallList, _ = fsformat.DecodeRecalls(obj.data)
 		lt.matchRecalls()
 	}

@@ -97,14 +97,7 @@ func (t *task) remove(key string) { t.do(Request{Kind: Remove, Key: key, Priorit
 // await waits until an object is newer than the known version, at most for d. It returns the newest version.
 func (t *task) await(key string, known foci.Version, d time.Duration) foci.Version {
 	r, _ := t.do(Request{Kind: Await, Key: key, Version: known, Wait: d})
-	return newer(known, r.Version)
-}
-
-func newer(a, b foci.Version) foci.Version {
-	if a.Less(b) {
-		return b
-	}
-	return a
+	return foci.Later(known, r.Version)
 }
 
 const listLimit = 1000

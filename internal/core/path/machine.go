@@ -1,6 +1,7 @@
 package path
 
 import (
+	"maps"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -64,11 +65,7 @@ func (m *Machine) peer(node foci.NodeID) *peer {
 		return p
 	}
 	if len(m.peers) >= foci.MaxNodes {
-		for id, p := range m.peers {
-			if !p.linked {
-				delete(m.peers, id)
-			}
-		}
+		maps.DeleteFunc(m.peers, func(_ foci.NodeID, p *peer) bool { return !p.linked })
 	}
 	p = new(peer)
 	m.peers[node] = p

@@ -87,9 +87,9 @@ func (m *insertion) read(now time.Duration) quorum.Out {
 		return m.fail(ErrDegraded)
 	}
 	return m.versioned(now, foci.Version{}, func(now time.Duration, c Current) quorum.Out {
-		m.watermark = later(m.watermark, c.State.Watermark.Version)
+		m.watermark = foci.Later(m.watermark, c.State.Watermark.Version)
 		if c.State.BaseOp.IsVersioned() && c.ID.IsZero() && !c.Header.Older {
-			m.emptied = later(m.emptied, c.State.Base)
+			m.emptied = foci.Later(m.emptied, c.State.Base)
 		}
 		if c.ID == m.v.ID {
 			m.noteBase(c.Header.Prev)
@@ -288,17 +288,10 @@ const recordSpread = 1 << 32
 // its earlier records were destroyed. With object lock, the result does not depend on the watermark, so that
 // [insertion.resume] finds the record.
 func (m *insertion) lowest(above foci.Version) foci.Version {
-	if above = later(above, m.v.Written); m.cfg.Plan.Locked {
+	if above = foci.Later(above, m.v.Written); m.cfg.Plan.Locked {
 		return above
 	}
-	return later(above, m.watermark)
-}
-
-func later(a, b foci.Version) foci.Version {
-	if a.Less(b) {
-		return b
-	}
-	return a
+	return foci.Later(above, m.watermark)
 }
 
 // plus returns the version that is n steps above v.

@@ -53,7 +53,7 @@ func (m *insertion) noteBase(base foci.Version) {
 // covers the ID. The floor of a destroyed tombstone or an outbid put is bounded by a group's watermark or by the
 // version of the object's tombstone.
 func (m *insertion) mayBeBelowFloor() bool {
-	return m.contested || m.old || !later(m.watermark, m.emptied).Less(m.v.ID)
+	return m.contested || m.old || !foci.Later(m.watermark, m.emptied).Less(m.v.ID)
 }
 
 // raiseLevel makes the remaining steps reach every group, if a delayed request could state a floor above the ID. A

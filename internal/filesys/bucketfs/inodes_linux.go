@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 // identity distinguishes inodes: a directory, or one version of an object.
@@ -96,10 +97,7 @@ func (t *inodeTable) remember(parent uint64, e entry) uint64 {
 		t.byID[n.id], t.byIdentity[n.identity] = n, n
 		// Inodes in use can keep the table above its limit, so do not start a scan for every new inode.
 		if len(t.byID) > t.limit && t.lastID%uint64(t.limit/8+1) == 0 {
-			select {
-			case t.full <- struct{}{}:
-			default:
-			}
+			wait.Signal(t.full)
 		}
 	}
 	t.clock++

@@ -85,7 +85,7 @@ func (s Scheduler) watch(ctx context.Context, bucket string, current func() *lay
 // is due, Check only reads the catalog.
 func (s Scheduler) Check(ctx context.Context, bucket string) error {
 	if claimed, err := s.claim(ctx, bucket); !claimed {
-		return unlessMissing(err)
+		return foci.Except(err, foci.NotFound)
 	}
 	err := withSession(ctx, s.Client, bucket, schedulerPurpose, func(v *volume.Volume) error {
 		taken, err := takeSnapshot(ctx, v, mount.SnapshotRequest{Kind: mount.Scheduled})
@@ -120,13 +120,13 @@ func (s Scheduler) claim(ctx context.Context, bucket string) (bool, error) {
 // unmounted file system. It opens a session only if it finds such leftovers.
 func (s Scheduler) Sweep(ctx context.Context, bucket string) error {
 	found, err := s.findLeftovers(ctx, bucket)
-	if unlessMissing(err) == nil && !found {
+	if foci.Except(err, foci.NotFound) == nil && !found {
 		found, err = s.hasOrphanedTrash(ctx, bucket)
 	}
 	if err != nil || !found {
-		return unlessMissing(err)
+		return foci.Except(err, foci.NotFound)
 	}
-	return unlessMissing(s.reclaim(ctx, bucket)) // A restore stores the superblock last.
+	return foci.Except(s.reclaim(ctx, bucket), foci.NotFound) // A restore stores the superblock last.
 }
 
 func (s Scheduler) reclaim(ctx context.Context, bucket string) error {
@@ -194,9 +194,4 @@ func (s Scheduler) activeSessions(ctx context.Context, bucket string, each func(
 		}
 	}
 	return nil
-}
-
-// unlessMissing drops the error of a file system that has no catalog or no superblock.
-func unlessMissing(err error) error {
-	return foci.Except(err, foci.NotFound)
 }

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/volume"
@@ -21,7 +22,7 @@ func (s Scheduler) EmptyTrash(ctx context.Context) (failures error) {
 		if due {
 			err = s.reclaim(ctx, bucket)
 		}
-		if err = unlessMissing(err); err != nil {
+		if err = foci.Except(err, foci.NotFound); err != nil {
 			failures = errors.Join(failures, fmt.Errorf("file system %s: %w", bucket, err))
 		}
 	}

@@ -39,7 +39,7 @@ func (r *Replica) apply(ctx context.Context, c *commit, report func(string)) err
 	})
 	if err == nil {
 		o := client.PutOptions{IfAbsent: true, Meta: volume.NewOrigin()}
-		err = unless(foci.PreconditionFailed, r.put(ctx, r.meta, fsformat.SuperKey, c.Super, o))
+		err = foci.Except(r.put(ctx, r.meta, fsformat.SuperKey, c.Super, o), foci.PreconditionFailed)
 	}
 	if err == nil {
 		next := fsformat.Catalog{Generation: g + 1, Edits: catalog.Edits + 1, Snapshots: kept(append(catalog.Snapshots, c.Snapshot), c.RecentOnly)}
@@ -61,7 +61,7 @@ func (r *Replica) applyPage(ctx context.Context, c *fsformat.Catalog, g fsformat
 	}
 	for range maxSwaps {
 		old, err := r.page(ctx, id, id.Key())
-		if unless(foci.NotFound, err) != nil || old.Generation >= g {
+		if foci.Except(err, foci.NotFound) != nil || old.Generation >= g {
 			return err
 		}
 		next, exists := fsformat.Page{ID: id, Rows: staged.Rows, History: fsformat.History{Generation: g}}, err == nil
@@ -149,7 +149,7 @@ func (r *Replica) free(ctx context.Context, vacant []client.Item, report func(st
 		}
 		report("freeing the space of old snapshots")
 		_, err := r.meta.Delete(ctx, r.name(item.Key), client.Condition{IfVersion: item.Version})
-		return unless(foci.PreconditionFailed, err)
+		return foci.Except(err, foci.PreconditionFailed)
 	})
 }
 
@@ -177,7 +177,7 @@ func (r *Replica) unneeded(ctx context.Context, c *fsformat.Catalog, prefix stri
 func (r *Replica) release(ctx context.Context, c *fsformat.Catalog, key string, remove func(context.Context, string) error) error {
 	o, err := r.get(ctx, key)
 	if err != nil {
-		return unless(foci.NotFound, err)
+		return foci.Except(err, foci.NotFound)
 	}
 	list, err := fsformat.DecodeTrash(o.Data)
 	if err != nil || len(list.Pages)+len(list.Inodes) > 0 || list.Generation >= c.Generation {

@@ -91,7 +91,7 @@ func (r *Replica) put(ctx context.Context, s *client.Session, key string, data [
 
 // create stores an object unless it exists.
 func (r *Replica) create(ctx context.Context, key string, data []byte) error {
-	return unless(foci.PreconditionFailed, r.put(ctx, r.meta, key, data, client.PutOptions{IfAbsent: true}))
+	return foci.Except(r.put(ctx, r.meta, key, data, client.PutOptions{IfAbsent: true}), foci.PreconditionFailed)
 }
 
 func (r *Replica) remove(ctx context.Context, key string) error {
@@ -104,14 +104,6 @@ func (r *Replica) list(ctx context.Context, prefix string) iter.Seq2[client.Item
 }
 
 func is(kind foci.Kind, err error) bool { return err != nil && foci.KindOf(err) == kind }
-
-// unless drops an error of the given kind.
-func unless(kind foci.Kind, err error) error {
-	if is(kind, err) {
-		return nil
-	}
-	return err
-}
 
 // each calls f for several items at a time, and returns the first error.
 func each[T any](ctx context.Context, items iter.Seq2[T, error], f func(context.Context, T) error) error {
@@ -177,7 +169,7 @@ var errOvertaken = &foci.Error{Kind: foci.Busy, Msg: "another process has claime
 func (r *Replica) catalog(ctx context.Context) (c fsformat.Catalog, _ foci.Version, err error) {
 	o, err := r.get(ctx, fsformat.CatalogKey)
 	if err != nil {
-		return c, foci.Version{}, unless(foci.NotFound, err)
+		return c, foci.Version{}, foci.Except(err, foci.NotFound)
 	}
 	c, err = fsformat.DecodeCatalog(o.Data)
 	return c, o.Version, err
@@ -246,7 +238,7 @@ func (r *Replica) stateFor(ctx context.Context, from *client.Client, bucket stri
 		return nil, err
 	}
 	switch origin, err := Open(from, bucket).get(ctx, originKey); {
-	case unless(foci.NotFound, err) != nil:
+	case foci.Except(err, foci.NotFound) != nil:
 		return nil, err
 	case string(origin.Data) != s.Origin:
 		return nil, &foci.Error{

@@ -204,7 +204,7 @@ func (d *round) stagePage(ctx context.Context, c *change) error {
 	if err == nil && c.replaces {
 		old, err = d.page(ctx, c.ID, c.ID.Key())
 	}
-	if err = unless(foci.NotFound, err); err != nil { // A former sender may have deleted a vacant page.
+	if err = foci.Except(err, foci.NotFound); err != nil { // A former sender may have deleted a vacant page.
 		return err
 	}
 	d.mu.Lock()
@@ -243,7 +243,7 @@ func (r *Replica) stagedBlocks(ctx context.Context, g fsformat.Generation) (bloc
 		mu.Lock()
 		defer mu.Unlock()
 		blocks = append(blocks, blocksOf(&p.Page)...)
-		return unless(foci.NotFound, err)
+		return foci.Except(err, foci.NotFound)
 	})
 	return sorted(blocks), err
 }

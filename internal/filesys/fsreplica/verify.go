@@ -84,7 +84,7 @@ func (v *verifier) checkPage(ctx context.Context, item client.Item) error {
 	key, existed := p.KeyAt(v.at)
 	switch {
 	case err != nil: // A vacant page may just have been deleted. If any other page is missing, the digest reveals it.
-		return v.found(ctx, item.Key, unless(foci.NotFound, err))
+		return v.found(ctx, item.Key, foci.Except(err, foci.NotFound))
 	case !existed:
 		return nil
 	case key != item.Key:
@@ -117,5 +117,5 @@ func (v *verifier) checkBlock(ctx context.Context, key string) error {
 	if n := min(len(block.Data), len(original.Data)); err == nil && (n == 0 || !bytes.Equal(block.Data[:n], original.Data[:n])) {
 		return foci.Errorf(foci.Corrupt, "the block differs from the source's block")
 	}
-	return unless(foci.NotFound, err)
+	return foci.Except(err, foci.NotFound)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -107,15 +108,7 @@ func (v *Volume) setTime() time.Duration {
 // schedule wakes the loop goroutine if the machine has work. v.mu must be held.
 func (v *Volume) schedule() {
 	if v.machine.NeedsRun() {
-		signal(v.work)
-	}
-}
-
-// signal puts a token into a channel of capacity one, unless it already has one.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		wait.Signal(v.work)
 	}
 }
 
@@ -218,7 +211,7 @@ func (v *Volume) perform(r *mount.Request) {
 // machine sees the response, because the machine then stops serving a stored block from its memory.
 func (v *Volume) succeeded(r *mount.Request) {
 	if r.Kind == mount.Put || r.Kind == mount.Remove || r.Kind == mount.Swap && strings.HasPrefix(r.Key, fsformat.JournalPrefix) {
-		signal(v.space.changed) // Heartbeats do not count, so that an idle volume polls rarely.
+		wait.Signal(v.space.changed) // Heartbeats do not count, so that an idle volume polls rarely.
 	}
 	if !strings.HasPrefix(r.Key, fsformat.BlockPrefix) {
 		return

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/mount"
 )
 
@@ -58,7 +59,7 @@ func newSpacePoller(v *Volume) *spacePoller {
 	return p
 }
 
-func (p *spacePoller) request() { signal(p.urgent) }
+func (p *spacePoller) request() { wait.Signal(p.urgent) }
 
 // loop polls until the volume stops. A read-only volume polls only on request.
 func (p *spacePoller) loop() {

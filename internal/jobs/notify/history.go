@@ -109,7 +109,7 @@ func (h *history) observe(c *client.Change, now time.Time) {
 	defer h.mu.Unlock()
 	w, known := h.keys.get(key)
 	if c.Kind != client.ChangeVersionDelete {
-		for _, old := range h.keys.set(key, writes{cmp.Or(w.first, c.Version), newer(w.newest, c.Version)}) {
+		for _, old := range h.keys.set(key, writes{cmp.Or(w.first, c.Version), foci.Later(w.newest, c.Version)}) {
 			h.keysSince = max(h.keysSince, old.newest.Time)
 		}
 		return
@@ -122,7 +122,7 @@ func (h *history) observe(c *client.Change, now time.Time) {
 		d = deletion{after: cmp.Or(w.newest, foci.Version{Time: h.keysSince + 1}), estimated: !known, reported: h.last, since: h.versionsSince}
 		h.deletions.set(version, d)
 	}
-	c.Version = newer(c.Version, d.after.Next())
+	c.Version = foci.Later(c.Version, d.after.Next())
 }
 
 // noteVersion records that the feed has reported the version that a change has stored.
@@ -153,16 +153,9 @@ func (h *history) place(c *client.Change, version, newest foci.Version, now time
 	if !newest.IsZero() && newest.Less(d.after) {
 		d.after = newest
 	}
-	d.after = newer(d.after, version)
+	d.after = foci.Later(d.after, version)
 	_, reported := h.versions.get(i)
 	return d, !reported && version.Time > d.since
-}
-
-func newer(a, b foci.Version) foci.Version {
-	if a.Less(b) {
-		return b
-	}
-	return a
 }
 
 // previous is the inverse of [foci.Version.Next].

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -20,10 +21,7 @@ func (c *Repairer) Damaged() {
 	if c.cfg.Every < 0 {
 		return
 	}
-	select {
-	case c.damaged <- struct{}{}:
-	default:
-	}
+	wait.Signal(c.damaged)
 }
 
 // Irreparable counts the records of a backend for which the last repair found no intact copy. It counts only records

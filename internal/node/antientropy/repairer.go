@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
@@ -105,10 +106,7 @@ func (c *Repairer) Ask() []report.ComparisonReport {
 	c.mu.Unlock()
 	c.pending.Add(1)
 	before := c.Status()
-	select {
-	case c.asked <- struct{}{}:
-	default:
-	}
+	wait.Signal(c.asked)
 	return before
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/core/ring"
@@ -66,10 +67,7 @@ func New(cfg Config) *Settler {
 // Wake signals that the layout has changed. It never blocks.
 func (s *Settler) Wake() {
 	for _, wake := range []chan struct{}{s.wake, s.wakeSweeps, s.wakeDefault} {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
+		wait.Signal(wake)
 	}
 }
 

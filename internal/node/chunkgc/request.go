@@ -58,14 +58,7 @@ func (c *Collector) Request(q status.CollectRequest) {
 		rs.latest = Report{Running: true}
 	}
 	rs.next = &q
-	signal(rs.wake)
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	wait.Signal(rs.wake)
 }
 
 // Report returns the state of the latest requested collection.

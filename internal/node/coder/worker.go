@@ -47,10 +47,7 @@ func newWorker(c *Coder, b *store.Backend) *worker {
 }
 
 func (w *worker) signal() {
-	select {
-	case w.woken <- struct{}{}:
-	default:
-	}
+	wait.Signal(w.woken)
 }
 
 // stampOf returns a fingerprint of some parts of a layout. For the given buckets, those parts decide which of a

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -225,10 +226,7 @@ func (d *Disk) tick(shed func(error)) {
 		d.cfg.Sleep.wakes.Add(1)
 	}
 	if v.Probe {
-		select {
-		case d.probeNow <- struct{}{}:
-		default: // the previous probe is still running
-		}
+		wait.Signal(d.probeNow) // the previous probe is still running
 	}
 	if index := d.index.tick(); !v.Hung {
 		v = index

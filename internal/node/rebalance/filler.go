@@ -107,7 +107,7 @@ func New(cfg Config) *Filler {
 }
 
 // Wake signals that the layout has changed. It never blocks.
-func (f *Filler) Wake() { signal(f.wake) }
+func (f *Filler) Wake() { wait.Signal(f.wake) }
 
 // Run fills backends until ctx ends.
 func (f *Filler) Run(ctx context.Context) {
@@ -146,7 +146,7 @@ func (f *Filler) begin() (added []*filling) {
 		if own != nil && own[id] != w.to { // The node has closed the backend, to refill it or to move its index.
 			w.stop()
 		}
-		signal(w.woken)
+		wait.Signal(w.woken)
 	}
 	for id, b := range own {
 		if f.filling[id] == nil && b.Epoch() <= l.Epoch && (needsSweep(l, b) || l.MoveTo(id) != nil || l.HasRegroupWork(l.Backend(id)) || !f.hasNoSurplus(l, id)) {
@@ -222,11 +222,4 @@ func (w *filling) pause(ctx context.Context, timeout time.Duration) {
 func pause(ctx context.Context, d time.Duration) error {
 	wait.For(ctx, d)
 	return context.Cause(ctx)
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

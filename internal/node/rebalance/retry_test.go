@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
@@ -23,12 +24,12 @@ func TestOnlyANewLayoutHastensARetry(t *testing.T) {
 				t.Errorf("the retry came after %v, want %v", got, want)
 			}
 		}
-		signal(w.woken) // Another backend's job has ended.
+		wait.Signal(w.woken) // Another backend's job has ended.
 		wantPause(pollEvery)
 
 		time.AfterFunc(time.Second, func() {
 			present.Store(&layout.Snapshot{Layout: &layout.Layout{Epoch: 2}})
-			signal(w.woken)
+			wait.Signal(w.woken)
 		})
 		wantPause(time.Second)
 	})

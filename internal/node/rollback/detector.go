@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/core/ring"
@@ -156,7 +157,7 @@ func (r *Detector) add(o *localBackend, c diskgen.Copy) {
 	r.forgetVerdicts() // The directory may accuse its siblings.
 	r.observeOwn()
 	r.reportToAll()
-	signal(r.verdictsChanged)
+	wait.Signal(r.verdictsChanged)
 }
 
 // Closed records that the node has closed a backend that it may open again.
@@ -344,7 +345,7 @@ func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply, c
 	isCurrent := covered == r.local.Load()
 	if r.validator.RecordResponse(from, reply, isCurrent) {
 		r.forgetVerdicts()
-		signal(r.verdictsChanged)
+		wait.Signal(r.verdictsChanged)
 	}
 	if !isCurrent || len(reply.Known) == 0 {
 		return nil
@@ -365,12 +366,5 @@ func (r *Detector) AllResponded() bool {
 func (r *Detector) forgetVerdicts() {
 	for _, o := range *r.local.Load() {
 		o.verdict.Store(nil)
-	}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

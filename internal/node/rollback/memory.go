@@ -43,7 +43,7 @@ func (r *Detector) Serve(in *mesh.Incoming, m *wire.Generations) {
 		syncPoints, changed := r.memory.Observe(&m.Generations[i], &place)
 		reply.Known = append(reply.Known, syncPoints...)
 		if changed {
-			signal(r.memoryChanged)
+			wait.Signal(r.memoryChanged)
 		}
 	}
 	r.mu.Unlock()
@@ -61,10 +61,10 @@ func (r *Detector) observeOwn() {
 	syncPoints, isAdded := r.validator.Recall(r.memory, place)
 	if r.validator.RecordSyncPoints(syncPoints, 0) {
 		r.forgetVerdicts()
-		signal(r.verdictsChanged)
+		wait.Signal(r.verdictsChanged)
 	}
 	if r.validator.Remember(r.memory, r.reports(), syncPoints, place) || isAdded {
-		signal(r.memoryChanged)
+		wait.Signal(r.memoryChanged)
 	}
 }
 
@@ -83,7 +83,7 @@ func (r *Detector) saveLoop(ctx context.Context) {
 		case <-r.memoryChanged:
 			delay := saveEvery
 			if !r.save() {
-				signal(r.memoryChanged)
+				wait.Signal(r.memoryChanged)
 				delay = reportEvery
 			}
 			wait.For(ctx, delay)

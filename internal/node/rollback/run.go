@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -58,7 +59,7 @@ func (r *Detector) Met(n foci.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if up := r.peers[n]; up != nil {
-		signal(up)
+		wait.Signal(up)
 	}
 }
 
@@ -112,7 +113,7 @@ func (r *Detector) watch(ctx context.Context) {
 		}
 		if l := r.cfg.Host.Layout(); l != seen {
 			seen = l
-			signal(r.verdictsChanged)
+			wait.Signal(r.verdictsChanged)
 		}
 		last = r.publish(last)
 	}
@@ -136,7 +137,7 @@ func (r *Detector) publish(last []wire.Generation) []wire.Generation {
 	}
 	others := r.placeOf(r.cfg.Host.Layout(), (*r.local.Load())[reports[0].Backend]).Others
 	for _, n := range others[:min(len(others), promptObservers)] {
-		signal(r.peers[n]) // A node without a channel gets a report when its goroutine starts.
+		wait.Signal(r.peers[n]) // A node without a channel gets a report when its goroutine starts.
 	}
 	return reports
 }
@@ -144,7 +145,7 @@ func (r *Detector) publish(last []wire.Generation) []wire.Generation {
 // reportToAll triggers an immediate report to all nodes. The caller holds mu.
 func (r *Detector) reportToAll() {
 	for _, up := range r.peers {
-		signal(up)
+		wait.Signal(up)
 	}
 }
 

@@ -107,8 +107,8 @@ func (s *Service) Define(jobs []job.Job) {
 	s.mu.Lock()
 	s.watches = watches
 	s.mu.Unlock()
-	wake(s.redefined)
-	wake(s.changed)
+	wait.Signal(s.redefined)
+	wait.Signal(s.changed)
 }
 
 func (s *Service) allWatches() map[string]*watch {
@@ -160,13 +160,6 @@ func (s *Service) Run(ctx context.Context) {
 	select {
 	case <-written:
 	case <-time.After(partingTimeout):
-	}
-}
-
-func wake(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

@@ -82,7 +82,7 @@ func (w *watch) remember(change func(m *memory)) {
 	w.mu.Lock()
 	change(&w.memory)
 	w.mu.Unlock()
-	wake(w.changed)
+	wait.Signal(w.changed)
 }
 
 // readDestination renews the copy of the destination. It keeps the copy if the cluster does not respond.

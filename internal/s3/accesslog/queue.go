@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/memory"
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 const (
@@ -96,10 +97,7 @@ func (l *Logger) addBatch(q *queue, b *batch) {
 		})
 		return
 	}
-	select {
-	case q.full <- struct{}{}:
-	default:
-	}
+	wait.Signal(q.full)
 }
 
 // sealOldest waits until the oldest batch is due or has another batch behind it, and returns that batch.

@@ -3,6 +3,7 @@ package limit
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"sync"
 	"time"
@@ -107,11 +108,9 @@ func (r *Rates) sweep(now time.Time) {
 	if len(r.allowances) < max(r.sweepAt, minSweep) {
 		return
 	}
-	for account, a := range r.allowances {
-		if a.passes == 0 && a.requests.Debt(now) == 0 && a.bytes.Debt(now) == 0 {
-			delete(r.allowances, account)
-		}
-	}
+	maps.DeleteFunc(r.allowances, func(_ Account, a *allowance) bool {
+		return a.passes == 0 && a.requests.Debt(now) == 0 && a.bytes.Debt(now) == 0
+	})
 	r.sweepAt = 2 * len(r.allowances)
 }
 

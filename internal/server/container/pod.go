@@ -229,9 +229,7 @@ func (p *Pod) keepUp(ctx context.Context) {
 		p.replaceOldPods(ctx)
 	}
 	_, err := p.syncSecret(ctx)
-	if foci.KindOf(err) == foci.Conflict { // Another pod has done the work.
-		err = nil
-	}
+	err = foci.Except(err, foci.Conflict) // After a conflict, another pod has done the work.
 	if l := p.served.Layout(); l != nil {
 		err = errors.Join(err, p.spec.checkValues(l.Layout))
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/destroyed"
@@ -89,10 +90,7 @@ const (
 )
 
 func (k *compactor) wake() {
-	select {
-	case k.wakeup <- struct{}{}:
-	default:
-	}
+	wait.Signal(k.wakeup)
 }
 
 func (k *compactor) work() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/damage"
@@ -146,10 +147,7 @@ func (cp *Controls) Request() error {
 	}
 	k.updateStats(func(c *Stats) {
 		c.Asked = true
-		select {
-		case k.asyncRequests <- struct{}{}:
-		default:
-		}
+		wait.Signal(k.asyncRequests)
 	})
 	return nil
 }

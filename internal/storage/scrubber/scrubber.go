@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/scrub"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -131,10 +132,7 @@ func (s *Scrubber) Stop() {
 // SaveDamage makes an idle scrubber save the list of damaged records if the list has changed. A running pass saves the
 // list with its position.
 func (s *Scrubber) SaveDamage() {
-	select {
-	case s.relisted <- struct{}{}:
-	default:
-	}
+	wait.Signal(s.relisted)
 }
 
 func (s *Scrubber) changed() bool {
@@ -151,10 +149,7 @@ func (s *Scrubber) Ask() {
 	s.mu.Lock()
 	s.m.Ask()
 	s.mu.Unlock()
-	select {
-	case s.requested <- struct{}{}:
-	default:
-	}
+	wait.Signal(s.requested)
 }
 
 // SetRate changes the configured Rate. The change also applies to a running pass.

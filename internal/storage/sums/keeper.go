@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/digest"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -106,10 +107,7 @@ func (k *Keeper) add(changes []digest.Change, at segment.Pos) {
 		}
 	}
 	if k.tree != nil && k.tree.Crowded() {
-		select {
-		case k.grow <- struct{}{}:
-		default:
-		}
+		wait.Signal(k.grow)
 	}
 }
 

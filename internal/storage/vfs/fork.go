@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path"
@@ -195,11 +196,7 @@ func (f *Fork) Remove(name string) error {
 // RemoveAll implements [FS].
 func (f *Fork) RemoveAll(name string) error {
 	f.mu.Lock()
-	for below := range f.originals {
-		if below == name || strings.HasPrefix(below, name+"/") {
-			delete(f.originals, below)
-		}
-	}
+	maps.DeleteFunc(f.originals, func(below string, _ *original) bool { return below == name || strings.HasPrefix(below, name+"/") })
 	f.mu.Unlock()
 	return f.mem.RemoveAll(name)
 }

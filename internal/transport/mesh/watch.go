@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/link"
 	"github.com/foci-store/foci/internal/transport/stream"
 )
@@ -91,10 +92,7 @@ func (m *Mesh) announce(l *Link) {
 		e.links = append(e.links, l)
 	}
 	e.mu.Unlock()
-	select {
-	case e.kick <- struct{}{}:
-	default:
-	}
+	wait.Signal(e.kick)
 }
 
 // reportPeers calls OnPeer, one call at a time.

@@ -15,7 +15,7 @@ import (
 // The replica state sent with the promise must include all earlier writes. The caller must read
 // that state after those writes and the returned [Update] are durable.
 func (t *Table) Prepare(m *wire.Prepare, requester share.Who, newest foci.Version, now int64) (update Update, outbid foci.Version, err error) {
-	held := later(t.Of(m.ID), newest)
+	held := foci.Later(t.Of(m.ID), newest)
 	if m.Ballot.Less(held) || m.Ballot == newest {
 		return update, held, nil
 	}

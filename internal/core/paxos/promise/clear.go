@@ -24,7 +24,7 @@ func (t *Table) ClearDoubt(id foci.ID, transfers uint64) (n Update, err error) {
 		return n, foci.Errorf(foci.Busy, "the backend has received records from other owners during the confirmation")
 	}
 	if a := t.ahead[id]; !a.Taken.IsZero() {
-		t.Taken = later(t.Taken, a.Taken) // The backend must still not acknowledge the object's inherited history.
+		t.Taken = foci.Later(t.Taken, a.Taken) // The backend must still not acknowledge the object's inherited history.
 		n = t.addAhead(map[foci.ID]Ahead{id: {Ballot: a.Ballot}})
 	}
 	t.Doubts = join(without(t.Doubts, id.Prefix()), wire.MaxUnconfirmed)

@@ -16,7 +16,7 @@ import (
 func (t *Table) HandoffState(ranges []wire.TokenRange, complete bool) (q wire.HandoffState) {
 	q.Promised = t.floor
 	for _, e := range t.byID {
-		q.Promised = later(q.Promised, e.Value.(*promised).ballot)
+		q.Promised = foci.Later(q.Promised, e.Value.(*promised).ballot)
 	}
 	if !complete {
 		return q
@@ -45,7 +45,7 @@ func (t *Table) Inherit(q *wire.HandoffState, now int64) (n Update, err error) {
 	more, unconfirmed := map[foci.ID]Ahead{}, slices.Concat(t.Doubts, q.Doubts)
 	for _, a := range q.Ahead {
 		have := t.ahead[a.ID]
-		next := Ahead{later(have.Ballot, a.Ballot), later(have.Taken, a.Ballot)}
+		next := Ahead{foci.Later(have.Ballot, a.Ballot), foci.Later(have.Taken, a.Ballot)}
 		if !t.floor.Less(a.Ballot) { // the promise for all objects already covers this ballot
 			unconfirmed = append(unconfirmed, unconfirmedObject(a.ID, a.Ballot))
 			continue
@@ -77,7 +77,7 @@ func (t *Table) TakeOver(h *TransferTracker) (n Update) {
 	if t.floor.IsZero() {
 		return n // nothing was promised, so no proposer has ruled out any record
 	}
-	next := Inheritance{Taken: later(t.Taken, t.floor), Doubts: join(slices.Concat(t.Doubts, h.unconfirmed), wire.MaxUnconfirmed)}
+	next := Inheritance{Taken: foci.Later(t.Taken, t.floor), Doubts: join(slices.Concat(t.Doubts, h.unconfirmed), wire.MaxUnconfirmed)}
 	if next.Taken == t.Taken && slices.Equal(next.Doubts, t.Doubts) {
 		return n
 	}
@@ -96,7 +96,7 @@ func (t *Table) Distrust(id foci.ID, v foci.Version, isContent bool, now int64) 
 	if !isContent && !t.Taken.Less(v) {
 		return Update{}, nil
 	}
-	t.Taken = later(t.Taken, later(v, lastOf(now))) // Raising Taken to the current time avoids a durable update for each later record.
+	t.Taken = foci.Later(t.Taken, foci.Later(v, lastOf(now))) // Raising Taken to the current time avoids a durable update for each later record.
 	if isContent {
 		t.Doubts = join(append(slices.Clone(t.Doubts), unconfirmedObject(id, v)), wire.MaxUnconfirmed)
 	}
@@ -106,7 +106,7 @@ func (t *Table) Distrust(id foci.ID, v foci.Version, isContent bool, now int64) 
 // Inherited returns the version up to which an object's records are unconfirmed (see
 // [TransferTracker]), or zero.
 func (t *Table) Inherited(id foci.ID) foci.Version {
-	return later(unconfirmedUntil(t.Doubts, id), t.ahead[id].Taken)
+	return foci.Later(unconfirmedUntil(t.Doubts, id), t.ahead[id].Taken)
 }
 
 // Report returns the promises that a replica sends with its state of an object. An object without records is never
@@ -125,5 +125,5 @@ func (t *Table) Report(id foci.ID, state *record.ReplicaState) wire.Promises {
 // received the record in a range transfer, although an old owner had promised to refuse such old records. The writer
 // then determines the outcome by compare-and-set.
 func (t *Table) MustNotAcknowledge(id foci.ID, op record.Op, v foci.Version) bool {
-	return op != record.OpChunk && !later(t.Taken, t.ahead[id].Taken).Less(v) && v.Less(t.Of(id))
+	return op != record.OpChunk && !foci.Later(t.Taken, t.ahead[id].Taken).Less(v) && v.Less(t.Of(id))
 }

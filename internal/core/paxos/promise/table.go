@@ -125,10 +125,10 @@ func lastOf(t int64) foci.Version { return foci.Version{Time: t, Nonce: ^uint64(
 func (t *Table) Of(id foci.ID) foci.Version {
 	v := t.floor
 	if e := t.byID[id]; e != nil {
-		v = later(v, e.Value.(*promised).ballot)
+		v = foci.Later(v, e.Value.(*promised).ballot)
 	}
 	if len(t.ahead) > 0 {
-		v = later(v, t.ahead[id].Ballot)
+		v = foci.Later(v, t.ahead[id].Ballot)
 	}
 	return v
 }
@@ -188,7 +188,7 @@ func (t *Table) evictOldest(now int64) error {
 	delete(t.byID, p.id)
 	t.pool.Give(p.by, 1)
 	if !mutant.On(mutant.PromiseForgotten) {
-		t.floor = later(t.floor, p.ballot)
+		t.floor = foci.Later(t.floor, p.ballot)
 	}
 	return nil
 }
@@ -216,11 +216,4 @@ func (t *Table) addAhead(more map[foci.ID]Ahead) Update {
 	}
 	maps.Copy(t.ahead, more)
 	return Update{Ahead: more}
-}
-
-func later(v, w foci.Version) foci.Version {
-	if v.Less(w) {
-		return w
-	}
-	return v
 }

@@ -56,7 +56,7 @@ func joinAcross(all []wire.UnconfirmedRange, closes func(gap uint64) bool) []wir
 	for _, d := range all {
 		if n := len(joined); n > 0 && (d.First <= joined[n-1].Last || closes(d.First-joined[n-1].Last)) {
 			last := &joined[n-1]
-			last.Last, last.Until = max(last.Last, d.Last), later(last.Until, d.Until)
+			last.Last, last.Until = max(last.Last, d.Last), foci.Later(last.Until, d.Until)
 			continue
 		}
 		joined = append(joined, d)
