@@ -351,12 +351,12 @@ func (u *chunkWriter) store(index uint32, chunk source) error {
 		chunk.memory.Free()
 		chunk = source{memory: buffer.Of(rec.Payload)}
 	}
+	rec.Seal() // The wait for a permit would let the chunk leave the CPU's cache.
 	permit, err := u.awaitPermit(index, int64(len(rec.Payload)))
 	if err != nil {
 		chunk.memory.Free()
 		return err
 	}
-	rec.Seal()
 	release := u.borrow()
 	payload := peer.NewPayload(func() {
 		chunk.memory.Free()

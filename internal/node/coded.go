@@ -92,7 +92,7 @@ func (rs *replicaService) spread(in *mesh.Incoming, m *wire.Store) {
 			if err == nil {
 				in.LeaveIntake() // Free this chunk's place in the admission queue. Otherwise two nodes could block each other's shards.
 				m.Record.Payload = in.Body
-				err = invalidIfCorrupt(m.Record.Check())
+				err = checkRecord(in, m)
 			}
 			if l, bucket := rs.layout.Load(), m.Record.Name.Bucket; err == nil && l.IsLocked(bucket) {
 				m.Vouched = false // No sender vouches for a chunk.

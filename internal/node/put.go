@@ -47,7 +47,7 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 	in.CollectFor(b.ID(), func(err error) {
 		if err == nil {
 			m.Record.Payload, m.Sums = in.Body, in.Sums
-			err = invalidIfCorrupt(m.Record.Check())
+			err = checkRecord(in, m)
 			m.Checked = err == nil
 		}
 		if err != nil {
@@ -62,6 +62,16 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 		rs.quotas.trackDelete(in, b.ID(), m)
 		rs.guardAndStore(in, m)
 	})
+}
+
+// checkRecord validates a record whose payload has arrived. A new chunk or shard from this process is not hashed again if
+// it comes with its block checksums: the sender has computed the hash and those checksums from the same buffer, which it owns.
+// The log stores both, so a later change of that memory is still detected.
+func checkRecord(in *mesh.Incoming, m *wire.Store) error {
+	if in.IsLocal() && in.Sums != nil && m.Record.Op == record.OpChunk && !m.Repair {
+		return m.Record.CheckFields()
+	}
+	return invalidIfCorrupt(m.Record.Check())
 }
 
 // backendQueueBytes limits the total size of the records that wait for one backend's fsync. The limit

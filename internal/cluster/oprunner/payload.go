@@ -27,12 +27,16 @@ type Payload struct {
 	limits   *limits        // the limits in which the operation has reserved capacity; may be nil
 	admitted int64          // bytes reserved in limits
 	memory   *buffer.Buffer // backs the record's bytes; nil if they are garbage collected
-	summed   []byte         // the bytes that the checksums in the sums field cover, if that field is set
-	sums     []uint32
+	summed   []summedBody   // the bodies whose block checksums are known
 
 	mu        wait.RWMutex // held for reading while r is read
 	r         io.ReaderAt  // guarded by mu; nil if detached, released, or stored in the record
 	onRelease []func()     // guarded by mu; called by the last release
+}
+
+type summedBody struct {
+	body []byte
+	sums []uint32
 }
 
 // NewPayload returns the payload for a record that holds its bytes in memory. The caller holds a
@@ -72,16 +76,24 @@ func (p *Payload) Own(memory *buffer.Buffer) { p.memory = memory }
 
 // Summed attaches the block checksums of b, so that replica requests need not
 // recompute them (see [mesh.Request.Sums]). The creator calls Summed before the
-// payload is sent.
-func (p *Payload) Summed(b []byte, sums []uint32) { p.summed, p.sums = b, sums }
+// payload is sent, once for each shard if the payload consists of shards.
+func (p *Payload) Summed(b []byte, sums []uint32) {
+	if len(b) > 0 && sums != nil {
+		p.summed = append(p.summed, summedBody{b, sums})
+	}
+}
 
-// sumsOf returns the block checksums of body if body is this payload and the checksums are known.
-// Otherwise it returns nil.
+// sumsOf returns the block checksums of body, or nil if they are unknown.
 func (p *Payload) sumsOf(body []byte) []uint32 {
-	if p == nil || len(body) == 0 || len(body) != len(p.summed) || &body[0] != &p.summed[0] {
+	if p == nil {
 		return nil
 	}
-	return p.sums
+	for _, s := range p.summed {
+		if len(body) == len(s.body) && &body[0] == &s.body[0] {
+			return s.sums
+		}
+	}
+	return nil
 }
 
 // Release drops a reference.

@@ -2,6 +2,7 @@ package erasure
 
 import (
 	"math/bits"
+	"slices"
 
 	"github.com/klauspost/reedsolomon"
 
@@ -36,20 +37,49 @@ func (a Alloc) bytes(n int) []byte {
 
 // Encode returns all shards of a full copy, in the order of their positions.
 func Encode(full *record.Record, c record.Code, alloc Alloc) []record.Record {
-	n := int(c.ShardLen(full.StoredSize()))
-	data := make([][]byte, c.Shards())
-	for i := range data {
-		data[i] = alloc.bytes(n + record.ShardSumSize)[:n]
-		if from, to := ShardAt(c, i).Span(full.StoredSize()); i < int(c.Data) {
-			clear(data[i][copy(data[i], full.Payload[from:to]):])
+	return EncodeBlocks(full, c, alloc, func(int, []byte) {})
+}
+
+// BlockSize is the number of bytes of each shard that [EncodeBlocks] produces at a time.
+const BlockSize = 64 << 10
+
+// EncodeBlocks is like [Encode], and passes each block of each shard's payload to visit, in order. It copies, encodes and
+// hashes one block of all shards before the next, so that each byte is read from memory once, and then from the CPU's cache.
+func EncodeBlocks(full *record.Record, c record.Code, alloc Alloc, visit func(position int, block []byte)) []record.Record {
+	n, enc := int(c.ShardLen(full.StoredSize())), encoder(c)
+	payloads, blocks, builders := make([][]byte, c.Shards()), make([][]byte, c.Shards()), make([]record.FormBuilder, c.Shards())
+	for i := range payloads {
+		payloads[i] = alloc.bytes(n + record.ShardSumSize)[:n+record.ShardSumSize]
+		builders[i] = full.BeginForm(ShardAt(c, i), payloads[i])
+	}
+	visited := 0
+	for at := 0; at < n; at += BlockSize {
+		end := min(at+BlockSize, n)
+		for i := range blocks {
+			blocks[i] = payloads[i][at:end]
+			if i < int(c.Data) {
+				from, to := ShardAt(c, i).Span(full.StoredSize())
+				data := full.Payload[from:to]
+				clear(blocks[i][copy(blocks[i], data[min(at, len(data)):]):])
+			}
+		}
+		if err := enc.Encode(blocks); err != nil {
+			panic(err) // the blocks have equal lengths
+		}
+		for i := range builders {
+			builders[i].Advance(end)
+			if len(blocks[i]) == BlockSize { // A shorter block continues with the shard's checksum.
+				visit(i, blocks[i])
+				visited = end
+			}
 		}
 	}
-	if err := encoder(c).Encode(data); err != nil {
-		panic(err) // the shards have equal lengths
-	}
-	shards := make([]record.Record, len(data))
+	shards := make([]record.Record, len(builders))
 	for i := range shards {
-		shards[i] = full.InForm(ShardAt(c, i), data[i][:n+record.ShardSumSize])
+		shards[i] = builders[i].Finish()
+		for block := range slices.Chunk(payloads[i][visited:], BlockSize) {
+			visit(i, block)
+		}
 	}
 	return shards
 }

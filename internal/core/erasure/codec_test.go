@@ -172,3 +172,27 @@ func TestParityIsCauchy(t *testing.T) {
 		}
 	}
 }
+
+func TestEncodeBlocksVisitsEveryPayload(t *testing.T) {
+	code := record.Code{Data: 2, Parity: 2}
+	for _, shardLength := range []int{1, BlockSize - record.ShardSumSize, BlockSize - 1, BlockSize, BlockSize + 1, 3*BlockSize - 7} {
+		full := record.Record{Payload: make([]byte, 2*shardLength-1)}
+		full.Op, full.Size = record.OpChunk, uint64(len(full.Payload))
+		for i := range full.Payload {
+			full.Payload[i] = byte(i % 251)
+		}
+		full.Seal()
+		visited := make([][][]byte, code.Shards())
+		dirty := func(n int) []byte { return bytes.Repeat([]byte{0xff}, n) }
+		shards := EncodeBlocks(&full, code, dirty, func(i int, block []byte) { visited[i] = append(visited[i], bytes.Clone(block)) })
+		for i, s := range shards {
+			if !slices.EqualFunc(visited[i], slices.Collect(slices.Chunk(s.Payload, BlockSize)), bytes.Equal) || !s.Matches(s.Meta, s.Payload) {
+				t.Errorf("shard %d of %d bytes differs from its blocks or its checksum", i, shardLength)
+			}
+		}
+		parity := [][]byte{nil, nil, shards[2].ShardData(), shards[3].ShardData()}
+		if got, err := Decode(full.Entry, nil, code, parity, nil); err != nil || !bytes.Equal(slices.Concat(got...), full.Payload) {
+			t.Errorf("the parity of shards of %d bytes does not decode: %v", shardLength, err)
+		}
+	}
+}

@@ -12,12 +12,16 @@ import (
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/frame"
 )
 
 // This file has the work that a node does for the requests of other processes.
 
 // decodeTimeout limits a read on behalf of a requester, who then tries another group.
 const decodeTimeout = 10 * time.Second
+
+// The blocks of the shards must be those of the frames.
+var _ *[erasure.BlockSize]byte = (*[frame.MaxFragment]byte)(nil)
 
 // Spread stores a validated chunk in all groups of its bucket, as [wire.Store.Spread] describes.
 func (c *Coder) Spread(ctx context.Context, class foci.Class, m *wire.Store) error {
@@ -35,11 +39,15 @@ func (c *Coder) Spread(ctx context.Context, class foci.Class, m *wire.Store) err
 		MachineOf: func(g foci.Group) string { return machineOf(c.host.Layout(), g, r.ID) },
 	}
 	defer c.spreading.Add(-1)
-	if s := cfg.Plan.Erasure; situation.NeedsShards(s) && r.IsCodable() {
-		shards = erasure.Encode(r, s.Code, memory.Alloc)
-	}
 	payload := peer.NewPayload(memory.Release)
 	defer payload.Release()
+	if s := cfg.Plan.Erasure; situation.NeedsShards(s) && r.IsCodable() {
+		sums := make([][]uint32, s.Code.Shards()) // The frames and the logs of the replicas use these checksums.
+		shards = erasure.EncodeBlocks(r, s.Code, memory.Alloc, func(i int, block []byte) { sums[i] = append(sums[i], frame.Checksum(0, block)) })
+		for i := range shards {
+			payload.Summed(shards[i].Payload, sums[i])
+		}
+	}
 	w := coded.NewWrite(cfg, *r, shards, situation)
 	p.RunAndWait(ctx, w, peer.Op{ID: r.ID, Bucket: r.Name.Bucket, Class: class, Deadline: cfg.Deadline, Trace: m.Trace, Payload: payload})
 	isCoded, err := w.Result()

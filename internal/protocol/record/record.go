@@ -37,7 +37,12 @@ func (c *Record) Seal() {
 }
 
 // Check validates the record, which includes hashing its payload.
-func (c *Record) Check() error {
+func (c *Record) Check() error { return c.check(true) }
+
+// CheckFields is like [Record.Check], but trusts the hash. Use it only if this process has just computed the hash from the same memory.
+func (c *Record) CheckFields() error { return c.check(false) }
+
+func (c *Record) check(hashes bool) error {
 	switch {
 	case !c.Op.Valid():
 		return foci.Errorf(foci.Invalid, "record %v of %v: this node does not support %v: upgrade it", c.Version, c.Name, c.Op)
@@ -51,7 +56,7 @@ func (c *Record) Check() error {
 		return foci.Errorf(foci.Invalid, "record %v of %v: size %d differs from its length %d", c.Version, c.Name, c.Size, c.Length)
 	case !c.placed():
 		return foci.Errorf(foci.Invalid, "record %v of %v: the ID does not match the name", c.Version, c.Name)
-	case !c.Matches(c.Meta, c.Payload):
+	case hashes && !c.Matches(c.Meta, c.Payload):
 		return foci.Errorf(foci.Corrupt, "record %v of %v: content hash does not match", c.Version, c.Name)
 	}
 	if err := cmp.Or(c.checkEncryption(), c.checkCompression(), c.checkMeta()); err != nil {

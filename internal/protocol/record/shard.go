@@ -193,10 +193,15 @@ func (e Entry) Full() Entry {
 
 // shardSum returns the checksum of a shard or stub. The record's hash covers only the complete payload.
 func (e *Entry) shardSum(meta, data []byte) Hash {
-	h := xxh3.New()
-	_, _ = h.Write(codec.AppendBytes(append(e.Shard.Append(nil), e.Hash[:]...), meta))
+	h := e.shardHasher(meta)
 	_, _ = h.Write(data)
 	return hash128(h.Sum128())
+}
+
+func (e *Entry) shardHasher(meta []byte) *xxh3.Hasher {
+	h := xxh3.New()
+	_, _ = h.Write(codec.AppendBytes(append(e.Shard.Append(nil), e.Hash[:]...), meta))
+	return h
 }
 
 // matchesShard is [Entry.Matches] for a shard or stub.
@@ -208,10 +213,35 @@ func (e *Entry) matchesShard(meta, payload []byte) bool {
 // InForm returns the record as a shard or stub. The payload must have the length that [Shard.Length] returns, and must
 // start with the shard's bytes. InForm writes the checksum to its end.
 func (c Record) InForm(s Shard, payload []byte) Record {
+	b := c.BeginForm(s, payload)
+	return b.Finish()
+}
+
+// FormBuilder computes the checksum of a shard while the shard's bytes are produced, and so are still in the CPU's cache.
+type FormBuilder struct {
+	shard  Record
+	hasher *xxh3.Hasher
+	done   int // done counts the bytes that the hasher has seen.
+}
+
+// BeginForm is like [Record.InForm] for a payload whose bytes are not there yet.
+func (c Record) BeginForm(s Shard, payload []byte) FormBuilder {
 	c.Shard, c.Length, c.Payload = s, uint32(len(payload)), payload
-	sum := c.shardSum(c.Meta, c.ShardData())
-	copy(payload[len(payload)-ShardSumSize:], sum[:])
-	return c
+	return FormBuilder{shard: c, hasher: c.shardHasher(c.Meta)}
+}
+
+// Advance reports that the first n bytes of the shard are final.
+func (b *FormBuilder) Advance(n int) {
+	_, _ = b.hasher.Write(b.shard.Payload[b.done:n])
+	b.done = n
+}
+
+// Finish writes the checksum to the end of the payload, and returns the shard. All of the shard's bytes must be final.
+func (b *FormBuilder) Finish() Record {
+	b.Advance(len(b.shard.ShardData()))
+	sum := hash128(b.hasher.Sum128())
+	copy(b.shard.Payload[b.done:], sum[:])
+	return b.shard
 }
 
 // Stub returns a stub of the given form for a shard or stub. It does not read the record's payload.
