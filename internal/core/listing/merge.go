@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/sorted"
 	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/sorted"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 

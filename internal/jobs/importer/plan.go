@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/sorted"
+	"github.com/foci-store/foci/internal/core/sorted"
 )
 
 // planner decides what an import does with one key. It performs no I/O.

@@ -8,7 +8,7 @@ import (
 	"sort"
 	"sync"
 
-	"github.com/foci-store/foci/internal/base/sorted"
+	"github.com/foci-store/foci/internal/core/sorted"
 )
 
 // order lazily sorts the keys in a table that belong to one kind of row. Each walk sorts only the keys added since the

@@ -18,7 +18,7 @@ var impure = []string{
 const pureFunctions = "internal/protocol/compress"
 
 // sharedPackages lists the packages that every state machine may import.
-var sharedPackages = []string{"internal/protocol/reserved", "internal/protocol/report", "internal/protocol/remedy", "internal/protocol/codec", pureFunctions, "internal/protocol/fsformat", "internal/core/backoff", "internal/core/invariant", "internal/core/mutant", "internal/protocol/record", "internal/protocol/rights", "internal/protocol/version", "internal/protocol/wire"}
+var sharedPackages = []string{"internal/protocol/reserved", "internal/protocol/report", "internal/protocol/remedy", "internal/protocol/codec", pureFunctions, "internal/protocol/fsformat", "internal/core/backoff", "internal/core/invariant", "internal/core/mutant", "internal/core/sorted", "internal/protocol/record", "internal/protocol/rights", "internal/protocol/version", "internal/protocol/wire"}
 
 var pureBelow = map[string]bool{"net/netip": true}
 
