@@ -41,7 +41,8 @@ import (
 //  5. Gateways ignore the ACL until step 5, because a native write can create the bucket beside an abandoned claim. No other
 //     record of a claim may grant access.
 //
-// [Client.CreateBucket] has no records, so step 4 is its only write, and it needs no marker.
+// [Client.CreateBucket] has no records, so step 4 is its only write, and it needs no marker. An unmarked creation
+// may first store the publishers.
 
 const (
 	claimWork     = 8 * time.Second
@@ -65,7 +66,8 @@ type BucketSpec struct {
 	Records []BucketRecord
 	// ForExport creates an empty bucket that holds the name for [Client.AddExport]. Such a bucket gets no placement.
 	ForExport bool
-	// Unmarked creates the bucket as [Client.CreateBucket] does, so that a full restore can follow. It excludes Records.
+	// Unmarked creates the bucket as [Client.CreateBucket] does, with the same errors, so that a full restore can follow.
+	// It excludes Records.
 	Unmarked bool
 }
 
@@ -227,7 +229,7 @@ func (k *creation) attempt(ctx context.Context) error {
 		work, cancel = context.WithTimeout(ctx, claimWork)
 		defer cancel()
 		err = k.claim(work, left.marker)
-	} else if k.spec.AdminsPublish && !k.spec.DryRun { // The record only restricts, so it needs no claim.
+	} else if k.spec.AdminsPublish && !k.spec.DryRun && !k.s.client.HasBucket(k.name) { // The record only restricts, so it needs no claim.
 		who := strings.NewReader(reserved.AdminsPublish)
 		_, err = k.s.Put(ctx, reserved.Name(reserved.Publishing, k.name), who, who.Size(), PutOptions{})
 	}

@@ -131,7 +131,7 @@ func (r *s3Records) bucketExists(ctx context.Context) (bool, error) {
 	case !r.marker.IsZero() && !r.isPending || r.hasVersions || r.s.client.HasBucket(r.bucket):
 		return true, nil
 	case r.hasSettings() || r.hasUploads():
-		// A concurrent creator writes the marker before any setting, so the marker must be read again.
+		// A concurrent creator writes the marker before any setting except the publishers, so the marker must be read again.
 		return r.s.BucketExists(ctx, r.bucket)
 	}
 	found, err := r.s.hasObjects(ctx, r.bucket)
@@ -276,7 +276,8 @@ func (r *s3Records) awaitGateways(ctx context.Context) error {
 // of release 0.3.0 does, or those of an abandoned creation together with its claim.
 func (r *s3Records) discard(ctx context.Context) error {
 	if r.hasSettings() || r.hasUploads() {
-		// A creator writes its claim before any setting, so an unchanged marker proves that the records are old.
+		// A creator writes its claim before any setting except the publishers, so an unchanged marker proves that the records
+		// are old.
 		if marker, err := r.version(ctx, reserved.Marker); err != nil || marker != r.marker {
 			return cmp.Or(err, errAgain)
 		}

@@ -199,7 +199,7 @@ func (r *restoring) placement(bucket string) client.BucketOptions {
 
 // createPlaced creates the named bucket, unless the operator or an earlier run has created it. The new bucket gets the
 // replica count or the erasure code of the backup's bucket that the from argument names. If the cluster refuses that
-// redundancy, the bucket gets the default replicas. The function create may add other settings.
+// redundancy, the bucket gets the default replicas. The create argument creates the bucket, and may add other settings.
 func (r *restoring) createPlaced(ctx context.Context, from, name string, create func(context.Context, string, client.BucketOptions) error) error {
 	if r.client.Bucket(name).Creating {
 		return r.client.AwaitBucket(ctx, name)

@@ -66,7 +66,7 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 
 // checkRecord validates a record whose payload has arrived. A new chunk or shard from this process is not hashed again if
 // it comes with its block checksums: the sender has computed the hash and those checksums from the same buffer, which it owns.
-// The log stores both, so a later change of that memory is still detected.
+// A later change of that memory is thus not detected before the acknowledgement, but it fails the hash in a read.
 func checkRecord(in *mesh.Incoming, m *wire.Store) error {
 	if in.IsLocal() && in.Sums != nil && m.Record.Op == record.OpChunk && !m.Repair {
 		return m.Record.CheckFields()

@@ -98,7 +98,7 @@ func (ls *layoutService) replaceDrained(ctx context.Context, l *layout.Snapshot)
 		}
 		return next, ls.checkReplacement(ctx, l, next)
 	})
-	return foci.Except(err, foci.NotFound) // An administrator has removed a reservation, so there is a newer layout.
+	return foci.Except(err, foci.NotFound) // NotFound means that an administrator has removed a reservation, so there is a newer layout.
 }
 
 // checkReplacement checks the directories, the compliance rules and the space for the backends that replace reservations.

@@ -11,7 +11,7 @@ import (
 // Reload makes the server read its settings again, in the background. The server applies the settings that can change at
 // run time, and logs the changed settings that need a restart.
 func (s *Server) Reload() {
-	wait.Signal(s.reloads) // A reload is already pending, and will read the same files.
+	wait.Signal(s.reloads) // If a reload is already pending, it reads the same files.
 }
 
 func (s *Server) serveReloads() {

@@ -187,8 +187,9 @@ func TestChosenEncryptionOutlastsTheDefault(t *testing.T) {
 		run(t, c, "", "master-key", "default", "--off")
 		wantEncryption(t, c, map[string]string{"declared": keyring.Default, "cleared": ""})
 		run(t, c, "", "bucket", "create", "exempt", "--no-encrypt")
+		run(t, c, "buckets: {declared: {encryption: ''}}", "apply", "-f", "-", "--yes", "--accept-risks")
 		run(t, c, "", "master-key", "default")
-		wantEncryption(t, c, map[string]string{"exempt": "", "cleared": keyring.Default})
+		wantEncryption(t, c, map[string]string{"exempt": "", "declared": keyring.Default, "cleared": keyring.Default})
 	})
 }
 

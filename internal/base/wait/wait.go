@@ -14,7 +14,7 @@ func For(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// Signal wakes the goroutine that receives from a channel with a capacity of one. It does nothing if a signal is pending.
+// Signal wakes the goroutine that receives from a channel. It does nothing if the channel cannot take a signal at once.
 func Signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

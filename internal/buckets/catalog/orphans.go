@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -28,6 +29,9 @@ func (c *Catalog) TidySettings(ctx context.Context) error {
 	return nil
 }
 
+// maxFirstWrite is the time that the upload of a bucket's first object may take.
+const maxFirstWrite = 24 * time.Hour
+
 // tidySetting handles one version of a setting. The version was read before the check that the bucket
 // does not exist, so it cannot belong to a new bucket.
 func (c *Catalog) tidySetting(ctx context.Context, prefix, bucket string, v foci.Version) error {
@@ -41,11 +45,12 @@ func (c *Catalog) tidySetting(ctx context.Context, prefix, bucket string, v foci
 	switch {
 	case err != nil:
 	case found && prefix == reserved.Publishing: // A marker would prevent a restore into the bucket.
+	case prefix == reserved.Publishing && c.now().Sub(time.Unix(0, v.Time)) < maxFirstWrite: // This setting precedes its bucket.
 	case found:
 		_, err = c.session.Put(ctx, bucketRecord(bucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
 	default:
 		_, err = c.session.RemoveIf(ctx, reserved.Name(prefix, bucket), client.Condition{IfVersion: v})
 		c.settings.Forget(prefix + bucket)
 	}
-	return foci.Except(err, foci.PreconditionFailed) // another server or client was first
+	return foci.Except(err, foci.PreconditionFailed) // PreconditionFailed means that another server or client was first.
 }

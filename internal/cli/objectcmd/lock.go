@@ -54,6 +54,9 @@ has written an object, the object rejects the older token.
 			}
 			l.waitForever = !c.Flags().Changed("wait")
 			return guardedSession(c.Context(), a, &r, name, []transfer.Action{transfer.PutObject}, func(s *client.Session) error {
+				if _, err := prepareBucket(c.Context(), s, name.Bucket); err != nil {
+					return err
+				}
 				return l.run(c.Context(), s, name, args[1:])
 			})
 		},

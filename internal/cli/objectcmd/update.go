@@ -47,6 +47,9 @@ on the new content. If COMMAND fails, nothing is stored, and foci exits with COM
 			}
 			actions := []transfer.Action{transfer.GetObject, transfer.PutObject}
 			return guardedSession(c.Context(), a, &r, name, actions, func(s *client.Session) error {
+				if _, err := prepareBucket(c.Context(), s, name.Bucket); err != nil {
+					return err
+				}
 				res, err := s.Update(c.Context(), name, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
 					return runFilter(c.Context(), a, args[1:], old)
 				})

@@ -25,7 +25,7 @@ type BucketChange struct {
 	QuotaBytes   *int64 `json:"quota_bytes,omitempty"`
 	QuotaObjects *int64 `json:"quota_objects,omitempty"`
 	// Encryption replaces [Bucket.Encryption]. The layout must have a data key for the name. An administrator's empty name
-	// also exempts the bucket from the cluster's present and future default, unless Inherits is set.
+	// also exempts the bucket from the cluster's default, unless Inherits is set.
 	// For [DefaultBucket], Encryption replaces [Catalog.DefaultEncryption].
 	Encryption *string `json:"encryption,omitempty"`
 	// Inherits makes an empty Encryption return the bucket to the cluster's default.

@@ -55,7 +55,9 @@ func (next draft) changeBucket(c *BucketChange) error {
 	}
 	b := c.apply(old)
 	if c.Encryption != nil {
-		b.Unencrypted = b.Encryption == "" && !c.Inherits && (old.Unencrypted || c.By == Requester{})
+		// Without a default, removing a bucket's own key says nothing about a later default.
+		exempts := c.By == Requester{} && (next.DefaultEncryption != "" || old.Encryption == "")
+		b.Unencrypted = b.Encryption == "" && !c.Inherits && (old.Unencrypted || exempts)
 	}
 	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.ObjectLock != old.ObjectLock || b.Encryption != old.Encryption ||
 		b.FileSystemFormat != old.FileSystemFormat || b.Compression != old.Compression || b.Unencrypted != old.Unencrypted {

@@ -34,12 +34,12 @@ type Paths interface {
 
 // Layouts uses the layout to decide where the requests of an operation go.
 type Layouts interface {
-	// Route finds the node of a target, and the path to it. It is called under the
-	// runner's lock.
+	// Route finds the node of a target, and the path to it. It is called under a
+	// lane's lock, possibly from several lanes at once.
 	Route(t txn.Target, class foci.Class) (txn.Path, error)
 	// Nearest returns the groups of an object, nearest owner first.
 	Nearest(s *layout.Snapshot, bucket string, id foci.ID) []foci.Group
-	// Observe records the response time of a request to the given target. It is called under the runner's lock.
+	// Observe records the response time of a request to the given target. It is called like Route.
 	Observe(t txn.Target, s path.Sample)
 	// Need calls notify once with a layout of at least the given epoch. deadline is a time on the
 	// clock of Config.Now. If the deadline passes first, notify is not called.
@@ -87,14 +87,15 @@ func New(cfg Config) *Runner {
 	return r
 }
 
-// One lane uses a twelfth of a small request's CPU time, so these numbers leave every lane mostly idle.
+// A small request holds its lane's lock for about a twelfth of its CPU time, so this many lanes rarely contend.
 const (
 	lanesPerCPU   = 4
 	maxSmallLanes = 32
 )
 
-// laneOf chooses the lane of an operation. The first lane runs all operations that are not known to be small, so that its
-// send windows are the windows of the whole process. The small operations on one object share a lane, which keeps their order.
+// laneOf chooses the lane of an operation. The first lane runs all bulk and recovery traffic and all large payloads, so that its
+// send windows are the windows of the whole process. Only a record that a small operation writes back can bypass those windows.
+// The small operations on one object share a lane, which keeps their order.
 func (r *Runner) laneOf(op *Op) *lane {
 	if op.Class != foci.Reg || op.Payload != nil && !op.Payload.isSmall() {
 		return r.lanes[0]

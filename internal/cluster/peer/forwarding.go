@@ -14,7 +14,7 @@ func (p *Peer) forwarding() txn.ForwardConfig {
 	return txn.ForwardConfig{Mode: p.cfg.Forward, Peer: p.forwarderKind, Ticket: nonce}
 }
 
-// forwarderKind describes a node as a candidate for forwarding. It is called with the runner's lock held.
+// forwarderKind describes a node as a candidate for forwarding. It is called under the lock of any lane of the runner.
 func (p *Peer) forwarderKind(node foci.NodeID) txn.PeerKind {
 	if node == p.cfg.Mesh.Node {
 		return txn.SelfPeer

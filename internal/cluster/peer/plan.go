@@ -110,7 +110,7 @@ func nonce() uint64 {
 type planner struct{ *Peer }
 
 // Route finds the node that a replica request targets, and the path to that
-// node. It is called with the runner's lock held.
+// node. It is called under the lock of any lane of the runner.
 func (p planner) Route(t txn.Target, class foci.Class) (txn.Path, error) {
 	l := p.Layout()
 	if l == nil {

@@ -41,7 +41,6 @@ func (p *Peer) probeDisk(op *Op, plan *quorum.Plan, advice *path.Advice, bytes i
 		p.Start(quorum.NewSingle(to.Group, &wire.Query{Target: to, ID: op.ID, Inline: 1, For: wire.ForRead}), probe)
 		return
 	}
-	// A node serves a query on the goroutine that reads the channel, so a query for content would delay other requests.
 	fetch := &wire.Fetch{Target: to, ID: op.ID, Limit: 1, MaxBytes: queryProbeBytes}
 	if bytes > 0 {
 		fetch.MaxBytes = uint32(bytes)
@@ -52,7 +51,7 @@ func (p *Peer) probeDisk(op *Op, plan *quorum.Plan, advice *path.Advice, bytes i
 	p.Start(quorum.NewSingle(to.Group, fetch), probe)
 }
 
-// hedgeBudget implements [quorum.Budget] for a Peer. Its methods are called with the runner's lock held.
+// hedgeBudget implements [quorum.Budget] for a Peer. Its methods are called under the lock of any lane of the runner.
 type hedgeBudget struct{ p *Peer }
 
 func (b hedgeBudget) SpendHedge(bytes int) bool { return b.p.paths.SpendHedge(bytes) }

@@ -108,22 +108,25 @@ func (q *ChangeRequest) CheckCombination() error {
 	if q.Automatic != nil {
 		rest.Conditional = nil
 	}
-	for subject, alone := range map[string]ChangeRequest{
-		"a change of groups":                          {Groups: q.Groups},
-		"a change of the default erasure code":        {DefaultErasure: q.DefaultErasure},
-		"a change of the default compression":         {DefaultCompression: q.DefaultCompression},
-		"a change of the history limit":               {HistoryLimit: q.HistoryLimit},
-		"a change of healing":                         {Healing: q.Healing},
-		"a change of a maintenance":                   {Maintenance: q.Maintenance},
-		"a change of the accepted risks":              {Risks: q.Risks},
-		"a change of the revocations":                 {Revocations: q.Revocations},
-		"a switch of the placement":                   {Automatic: q.Automatic},
-		"the rotation of a key":                       {RotateKey: q.RotateKey},
-		"the replacement of the S3 authority":         {DropS3Authority: q.DropS3Authority},
-		"a change of the settings of the S3 gateways": {Gateways: q.Gateways},
+	for _, c := range []struct {
+		subject string
+		alone   ChangeRequest
+	}{
+		{"a change of groups", ChangeRequest{Groups: q.Groups}},
+		{"a change of the default erasure code", ChangeRequest{DefaultErasure: q.DefaultErasure}},
+		{"a change of the default compression", ChangeRequest{DefaultCompression: q.DefaultCompression}},
+		{"a change of the history limit", ChangeRequest{HistoryLimit: q.HistoryLimit}},
+		{"a change of healing", ChangeRequest{Healing: q.Healing}},
+		{"a change of a maintenance", ChangeRequest{Maintenance: q.Maintenance}},
+		{"a change of the accepted risks", ChangeRequest{Risks: q.Risks}},
+		{"a change of the revocations", ChangeRequest{Revocations: q.Revocations}},
+		{"a switch of the placement", ChangeRequest{Automatic: q.Automatic}},
+		{"the rotation of a key", ChangeRequest{RotateKey: q.RotateKey}},
+		{"the replacement of the S3 authority", ChangeRequest{DropS3Authority: q.DropS3Authority}},
+		{"a change of the settings of the S3 gateways", ChangeRequest{Gateways: q.Gateways}},
 	} {
-		if !reflect.ValueOf(alone).IsZero() && !reflect.DeepEqual(alone, rest) {
-			return foci.Errorf(foci.Invalid, "%s cannot be combined with other changes", subject)
+		if !reflect.ValueOf(c.alone).IsZero() && !reflect.DeepEqual(c.alone, rest) {
+			return foci.Errorf(foci.Invalid, "%s cannot be combined with other changes", c.subject)
 		}
 	}
 	return nil

@@ -3,8 +3,8 @@
 // It owns no state and starts no goroutine.
 package sorted
 
-// Merge returns the elements of two sorted slices in one new sorted slice. An element of b precedes an element of a only
-// if isBefore reports true for the two, in that order.
+// Merge returns the elements of two sorted slices in one new sorted slice. isBefore reports whether x sorts
+// before y. Of two equal elements, the element of a comes first.
 func Merge[T any](a, b []T, isBefore func(x, y *T) bool) []T {
 	out := make([]T, 0, len(a)+len(b))
 	for len(a) > 0 && len(b) > 0 {

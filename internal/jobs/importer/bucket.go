@@ -210,17 +210,15 @@ func (b *bucket) open(ctx context.Context, want *layoutSettings) (err error) {
 }
 
 // create creates the bucket with the source's versioning, object lock, default encryption and restrictions.
-func (b *bucket) create(ctx context.Context, want *layoutSettings) (err error) {
+func (b *bucket) create(ctx context.Context, want *layoutSettings) error {
 	spec := client.BucketSpec{ObjectLock: want.lock, Encryption: want.encryption.OrDefault(), Why: b.Why, AdminsPublish: true}
 	if b.sourceVersioned && want.lock == nil {
 		spec.Versioning = want.versioning
 	}
-	if spec.Records, err = b.restrictions(ctx); err != nil {
-		return err
-	}
+	spec.Records = b.restrictions(ctx)
 	ctx, cancel := context.WithTimeout(ctx, layoutPatience)
 	defer cancel()
-	_, err = b.session.MakeBucket(ctx, b.to, spec)
+	_, err := b.session.MakeBucket(ctx, b.to, spec)
 	if errors.Is(err, client.ErrBucketExists) { // Another client was first.
 		return nil
 	}

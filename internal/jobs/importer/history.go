@@ -2,6 +2,7 @@ package importer
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -19,7 +20,8 @@ import (
 // history records what earlier runs from one source did with a bucket. The histories of a bucket are stored as one
 // JSON object in the reserved bucket, by source, and are removed with the bucket.
 type history struct {
-	// Began is the time of the first run, in ns since 1970. It is a part of the import's origin value.
+	// Began is the time of the first run, in ns since 1970. It is a part of the import's origin value. It is 0 in the
+	// history with which a bucket is created, which has only Settings.
 	Began int64 `json:"began"`
 	// Shared reports that the bucket had objects before the first run.
 	Shared bool `json:"shared,omitempty"`
@@ -42,10 +44,12 @@ func (b *bucket) loadHistory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if b.history = all[b.sourceName()]; b.history == nil {
-		if b.history, err = b.newHistory(ctx); err != nil {
+	if b.history = cmp.Or(all[b.sourceName()], new(history)); b.history.Began == 0 {
+		_, err := b.session.Stat(ctx, reserved.Name(removedPrefix, b.to))
+		if foci.Except(err, foci.NotFound) != nil {
 			return err
 		}
+		b.history.Began, b.history.Reused = time.Now().UnixNano(), err == nil
 		for _, err := range b.session.ListVersions(ctx, b.to, client.ListVersionsOptions{Limit: 1}) {
 			if err != nil {
 				return err
@@ -58,11 +62,6 @@ func (b *bucket) loadHistory(ctx context.Context) error {
 	}
 	b.origin = b.history.origin(b.sourceName())
 	return nil
-}
-
-func (b *bucket) newHistory(ctx context.Context) (*history, error) {
-	_, err := b.session.Stat(ctx, reserved.Name(removedPrefix, b.to))
-	return &history{Began: time.Now().UnixNano(), Reused: err == nil}, foci.Except(err, foci.NotFound)
 }
 
 // historyTable returns the table of each bucket's histories.
@@ -112,7 +111,7 @@ func (b *bucket) saveHistory(ctx context.Context, hashes map[string]string) erro
 		if version.IsZero() {
 			*all = histories{}
 		}
-		if stored := (*all)[b.sourceName()]; stored != nil {
+		if stored := (*all)[b.sourceName()]; stored != nil && stored.Began != 0 {
 			b.history = stored
 		}
 		if b.history.Settings == nil {

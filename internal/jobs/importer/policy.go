@@ -33,7 +33,7 @@ const (
 
 // restrictions returns the records with which a new bucket begins: the source's Deny statements and public access block, and
 // a history that lets the import replace them. It skips a setting that it cannot use, because [bucket.copyAccess] reports that.
-func (b *bucket) restrictions(ctx context.Context) (all []client.BucketRecord, err error) {
+func (b *bucket) restrictions(ctx context.Context) (all []client.BucketRecord) {
 	hashes := map[string]string{}
 	if text, _ := b.source.setting(ctx, b.from, "policy", ""); text != nil {
 		rules := policyRules{from: b.from, to: b.to, isMinIO: b.isFromMinIO(), ownerOf: func(account string) owner {
@@ -55,12 +55,10 @@ func (b *bucket) restrictions(ctx context.Context) (all []client.BucketRecord, e
 		all, hashes[blockSetting] = append(all, catalog.PublicAccessBlock.NewRecord(b.to, text)), settingHash(string(text))
 	}
 	if all == nil {
-		return nil, nil
+		return nil
 	}
-	h, err := b.newHistory(ctx)
-	h.Settings = hashes
-	text, _ = json.Marshal(histories{b.sourceName(): h}) // The type always encodes.
-	return append(all, client.BucketRecord{Kind: reserved.Import, Data: text}), err
+	text, _ = json.Marshal(histories{b.sourceName(): {Settings: hashes}}) // The type always encodes.
+	return append(all, client.BucketRecord{Kind: reserved.Import, Data: text})
 }
 
 // copyAccess copies the public access block and the policy. It fails if the objects could lack the protection of a Deny.

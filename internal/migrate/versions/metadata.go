@@ -41,7 +41,7 @@ func (m Migrator) fitCurrent(ctx context.Context, n foci.Name) error {
 		}
 		return meta, nil
 	})
-	return foci.Except(err, foci.NotFound) // The version took its ID from its metadata.
+	return foci.Except(err, foci.NotFound) // NotFound means that the version took its ID from its metadata.
 }
 
 // fit returns the metadata of v in at most maxMeta bytes. It first removes only redundancy. If that is

@@ -226,7 +226,7 @@ func (d *Disk) tick(shed func(error)) {
 		d.cfg.Sleep.wakes.Add(1)
 	}
 	if v.Probe {
-		wait.Signal(d.probeNow) // the previous probe is still running
+		wait.Signal(d.probeNow) // The signal is dropped while the previous probe runs.
 	}
 	if index := d.index.tick(); !v.Hung {
 		v = index

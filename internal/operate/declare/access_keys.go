@@ -247,7 +247,7 @@ func (accessKeys) remove(p *Plan, name string) (phase, action) {
 	k := p.old.AccessKeys[name]
 	return narrowing, func(ctx context.Context) error {
 		err := p.endKey(ctx, k, func() error { return account.Users{Session: p.session}.RemoveKey(ctx, k.User, k.Name) })
-		return foci.Except(err, foci.NotFound) // The key was removed together with its user.
+		return foci.Except(err, foci.NotFound) // NotFound means that the key was removed together with its user.
 	}
 }
 

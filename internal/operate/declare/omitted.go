@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -59,6 +60,7 @@ type memory struct {
 	noun          string
 	stored, added map[string]declared
 	dropped       map[string][]string
+	removed       map[string]string // removed holds the recorded markers of buckets that were removed since.
 }
 
 func (p *Plan) memoryTable() table.Table[map[string]declared] {
@@ -78,6 +80,7 @@ func (p *Plan) recall(ctx context.Context, key, noun string) (*memory, error) {
 	if err != nil {
 		return nil, err
 	}
+	m := &memory{noun, stored, map[string]declared{}, map[string][]string{}, map[string]string{}}
 	for name, d := range stored {
 		if d.Marker == "" {
 			continue
@@ -85,11 +88,12 @@ func (p *Plan) recall(ctx context.Context, key, noun string) (*memory, error) {
 		if marker, err := p.catalog().Marker(ctx, name); err != nil {
 			return nil, err
 		} else if marker != d.Marker {
+			m.removed[name] = d.Marker
 			delete(stored, name)
 		}
 	}
-	p.memories[key] = &memory{noun, stored, map[string]declared{}, map[string][]string{}}
-	return p.memories[key], nil
+	p.memories[key] = m
+	return m, nil
 }
 
 // trackUndeclared handles a recorded resource that the declaration lacks, and reports whether a prune resets its settings.
@@ -97,7 +101,7 @@ func (p *Plan) trackUndeclared(m *memory, name string, remains bool, files []*fi
 	i, d := id{m.noun, name}, m.stored[name]
 	switch e := p.byID[i]; {
 	case !p.options.Prune:
-		if remains && e == nil && slices.ContainsFunc(files, func(f *file) bool { return f.name == d.File }) {
+		if remains && e == nil && slices.ContainsFunc(files, func(f *file) bool { return filepath.Clean(f.name) == filepath.Clean(d.File) }) {
 			p.Omitted = append(p.Omitted, fmt.Sprintf("%v: an earlier declaration has set %s, and this declaration omits the %s", i, strings.Join(d.Settings, ", "), m.noun))
 		}
 	case remains:
@@ -229,11 +233,9 @@ func (p *Plan) noteMarkers(ctx context.Context, m *memory) (err error) {
 func (m *memory) applyTo(stored map[string]declared, isDone bool) map[string]declared {
 	next := map[string]declared{}
 	maps.Copy(next, stored)
+	maps.DeleteFunc(next, func(name string, d declared) bool { return d.Marker != "" && d.Marker == m.removed[name] })
 	for name, d := range m.added {
-		if old := next[name]; old.Marker == "" || old.Marker == d.Marker {
-			d.Settings = slices.Concat(old.Settings, d.Settings)
-		}
-		d.Settings = sorted(d.Settings)
+		d.Settings, d.Marker = sorted(slices.Concat(next[name].Settings, d.Settings)), cmp.Or(d.Marker, next[name].Marker)
 		next[name] = d
 	}
 	for name, dropped := range m.dropped {

@@ -11,9 +11,10 @@ import (
 
 // A deleted key keeps its name row for as long as its tombstone lives. A queue that lists and deletes its first key would
 // read all those rows for every page. The index therefore remembers the long runs of absent keys that listings have crossed,
-// and later listings jump over them. The runs are only a cache, so a listing has the same result with and without them.
+// and later listings jump over them. The runs are only a cache, so a listing finds the same keys without them, although its
+// pages may end elsewhere.
 //
-// The invariant is that no row in a known run exists. Two rules keep it:
+// The invariant is that every key in a known run is absent. Two rules keep it:
 //
 //  1. A commit cuts each existing key out of the runs, while it holds Index.mu for writing.
 //  2. A scan registers the range that it may cross before it takes its snapshot, and commits shorten that range too. The
