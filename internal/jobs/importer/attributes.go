@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/objmeta"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
@@ -46,7 +47,7 @@ func (k *keySync) readTags(ctx context.Context, e *entry) (tags string, ok bool,
 		_, err = objmeta.ParseTags(values.Encode())
 	}
 	if err != nil {
-		k.reportOn(e, Failed, "the tags cannot be stored in Foci, so change them at the source: "+faultText(err))
+		k.reportOn(e, Failed, "the tags cannot be stored in Foci, so change them at the source: "+s3err.Message(err))
 		return "", false, nil
 	}
 	return values.Encode(), true, nil

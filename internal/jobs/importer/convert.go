@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/xml"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -49,7 +48,7 @@ func convertLifecycle(text []byte, keepStatus bool) (out []byte, omitted []strin
 			omitted = append(omitted, fmt.Sprintf("the transitions of rule %q: Foci does not move objects between storage classes", foci.Clip(name)))
 		}
 		if _, err := s3xml.ReadLifecycle(bytes.NewReader(lifecycleOf(rule))); err != nil {
-			omitted = append(omitted, fmt.Sprintf("rule %q: %s", foci.Clip(name), faultText(err)))
+			omitted = append(omitted, fmt.Sprintf("rule %q: %s", foci.Clip(name), s3err.Message(err)))
 			continue
 		}
 		rules = append(rules, rule)
@@ -80,14 +79,6 @@ func convertRule(t *tree, number int, keepStatus bool) (rule, name string, trans
 	}
 	name = cmp.Or(name, fmt.Sprint("imported-", number))
 	return "<Rule><ID>" + name + "</ID>" + body.String() + "</Rule>", name, transitions
-}
-
-// faultText returns the message of an error without the S3 error code.
-func faultText(err error) string {
-	if f, ok := errors.AsType[*s3err.Fault](err); ok {
-		return f.Msg
-	}
-	return err.Error()
 }
 
 // sourceACL is the ACL of a bucket or an object at the source.

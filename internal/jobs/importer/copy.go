@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/buckets/objmeta"
 	"github.com/foci-store/foci/internal/s3/request"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // errErased reports that the ID of a version was deleted in Foci.
@@ -157,7 +158,7 @@ func (k *keySync) describe(ctx context.Context, e *entry, header http.Header) (c
 		_, err = a.Encode()
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("the metadata cannot be stored in Foci, so change it at the source: %s", faultText(err))
+		return nil, nil, fmt.Errorf("the metadata cannot be stored in Foci, so change it at the source: %s", s3err.Message(err))
 	}
 	if len(e.etag) > maxETag || strings.ContainsFunc(e.etag, func(r rune) bool { return r <= ' ' || r == '"' || r > '~' }) {
 		return nil, nil, fmt.Errorf("the source's ETag %q is not valid in HTTP; store the object again at the source", foci.Clip(e.etag))

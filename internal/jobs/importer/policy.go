@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/s3store"
 	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
@@ -89,7 +90,7 @@ func (b *bucket) copyAccess(ctx context.Context) error {
 		return fmt.Errorf("cannot find out which account owns the bucket: %w", outage)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot convert the policy, which may restrict access to the objects; correct or shorten it at the source: %s", faultText(err))
+		return fmt.Errorf("cannot convert the policy, which may restrict access to the objects; correct or shorten it at the source: %s", s3err.Message(err))
 	}
 	if text != nil {
 		if rules.isMinIO {
@@ -161,7 +162,7 @@ func (b *bucket) merge(inFoci, atSource []byte) ([]byte, error) {
 		_, err = iam.ParsePolicy(b.to, merged)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the source's restrictions cannot be added to the policy in Foci (%s); change that policy, or use --overwrite", faultText(err))
+		return nil, fmt.Errorf("the source's restrictions cannot be added to the policy in Foci (%s); change that policy, or use --overwrite", s3err.Message(err))
 	}
 	b.reportf(Access, "the policy in Foci gets the source's new Deny statements, and loses the grants that the source has revoked")
 	for _, text := range removed {
@@ -179,7 +180,7 @@ func (b *bucket) copyBlock(ctx context.Context) string {
 	var err error
 	if text != nil {
 		if own, err = s3xml.ReadPublicAccessBlock(bytes.NewReader(text)); err != nil {
-			b.reportf(Omitted, "the public access block: %s", faultText(err))
+			b.reportf(Omitted, "the public access block: %s", s3err.Message(err))
 			text, isKnown = nil, false
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci/internal/jobs/identities"
 	"github.com/foci-store/foci/internal/s3proto/iam"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // A converted policy allows nothing that the source refuses. An Allow that cannot be carried over exactly is left out, and
@@ -102,7 +103,7 @@ func (c *conversion) addAllow(s keptStatement, err error) {
 	}
 	if err != nil {
 		c.mayBePublic = c.mayBePublic || s.isForEverybody()
-		c.omit(&s, "%s", faultText(err))
+		c.omit(&s, "%s", s3err.Message(err))
 		return
 	}
 	s.isPublic = parsed.Public()
@@ -125,7 +126,7 @@ func (c *conversion) addDeny(s keptStatement, err error) {
 		return
 	}
 	if c.isMinIO { // A wider Deny would also stop users. Without an Allow, Foci refuses all anonymous requests anyway.
-		c.omit(&s, "%s", faultText(err))
+		c.omit(&s, "%s", s3err.Message(err))
 		c.noGrants = fmt.Sprintf("Foci cannot enforce the Deny in statement %d, which limits the grant", s.number)
 		return
 	}
@@ -134,12 +135,12 @@ func (c *conversion) addDeny(s keptStatement, err error) {
 		wide, matters = c.widen(&s.statement)
 	}
 	if !matters {
-		c.reportf(Note, "the policy's statement %d is left out, because it can match no request to Foci: %s", s.number, faultText(err))
+		c.reportf(Note, "the policy's statement %d is left out, because it can match no request to Foci: %s", s.number, s3err.Message(err))
 		return
 	}
 	s.raw = wide.encode()
 	c.kept = append(c.kept, s)
-	c.reportf(Access, "the policy's statement %d may deny more in Foci, which cannot enforce it as written (%s); it becomes %s", s.number, faultText(err), s.raw)
+	c.reportf(Access, "the policy's statement %d may deny more in Foci, which cannot enforce it as written (%s); it becomes %s", s.number, s3err.Message(err), s.raw)
 }
 
 // adaptDeny rewrites the parts of a Deny that would protect less in Foci than at the source.

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/buckets/bucketadmin"
 	"github.com/foci-store/foci/internal/buckets/catalog"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 	"github.com/foci-store/foci/internal/s3proto/s3xml"
 )
 
@@ -52,7 +53,7 @@ func (b *bucket) storeDocument(ctx context.Context, name string, d *catalog.Docu
 	}
 	if text != nil {
 		if _, err := d.Parse(b.to, text); err != nil {
-			b.reportf(Omitted, "the setting %q: %s", name, faultText(err))
+			b.reportf(Omitted, "the setting %q: %s", name, s3err.Message(err))
 			return false
 		}
 	}

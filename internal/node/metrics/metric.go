@@ -45,17 +45,6 @@ func histogram(name, help string, labels ...string) *metric {
 	return family(prometheus.UntypedValue, name, help, labels...)
 }
 
-// kindName returns the Prometheus name of the family's type.
-func (m *metric) kindName() string {
-	switch m.kind {
-	case prometheus.CounterValue:
-		return "counter"
-	case prometheus.UntypedValue:
-		return "histogram"
-	}
-	return "gauge"
-}
-
 // emitCounts sends a histogram.
 func (m *metric) emitCounts(out chan<- prometheus.Metric, c *latency.Counts, labels ...string) {
 	below, n := make(map[float64]uint64, len(latency.Bounds)), uint64(0)

@@ -17,6 +17,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -300,4 +302,15 @@ func pair(t *testing.T) *node.Node {
 		}
 	}
 	return first
+}
+
+// kindName returns the Prometheus name of the family's type.
+func (m *metric) kindName() string {
+	switch m.kind {
+	case prometheus.CounterValue:
+		return "counter"
+	case prometheus.UntypedValue:
+		return "histogram"
+	}
+	return "gauge"
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -262,9 +263,8 @@ func (p *Plan) endKey(ctx context.Context, k accessKey, end func() error) error 
 
 // dropKeysOfRemovedUsers drops the keys of removed users from the next state, unless those keys are declared.
 func (p *Plan) dropKeysOfRemovedUsers() {
-	for name, k := range p.next.AccessKeys {
-		if owner := p.byID[id{aUser, k.User}]; owner != nil && owner.Action == Remove && p.byID[id{anAccessKey, name}] == nil {
-			delete(p.next.AccessKeys, name)
-		}
-	}
+	maps.DeleteFunc(p.next.AccessKeys, func(name string, k accessKey) bool {
+		owner := p.byID[id{aUser, k.User}]
+		return owner != nil && owner.Action == Remove && p.byID[id{anAccessKey, name}] == nil
+	})
 }

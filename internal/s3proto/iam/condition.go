@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // A condition compares one key of a request with a list of values.
@@ -146,7 +148,7 @@ func (p *parser) condition(op operator, m member, actions []string) (condition, 
 		}
 		t, err := compile(want, p.variables)
 		if err != nil {
-			return c, malformed("The value %.100q of %s on %s is invalid: %s", want, op.name, m.name, reason(err))
+			return c, malformed("The value %.100q of %s on %s is invalid: %s", want, op.name, m.name, s3err.Message(err))
 		}
 		c.tests = append(c.tests, t)
 		c.hasVariables = c.hasVariables || p.variables != variablesOff && strings.Contains(want, "${")

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/foci-store/foci/internal/s3proto/s3err"
 )
 
 // A test compares the value of a key in a request with one value of a condition.
@@ -76,14 +74,6 @@ func parseOperator(name string) (operator, error) {
 	}
 	op.name, op.ifExists, op.forAll, op.forAny = name, ifExists, forAll, forAny
 	return op, nil
-}
-
-// reason returns the message of an error from a compiler, without an S3 error code.
-func reason(err error) string {
-	if f, ok := errors.AsType[*s3err.Fault](err); ok {
-		return f.Msg
-	}
-	return err.Error()
 }
 
 func compileString(wildcards bool, match func(pattern, string) bool) compiler {

@@ -69,3 +69,11 @@ func IsFull(err error) bool { return errors.Is(err, foci.ErrNoSpace) }
 func isOverQuota(err error) bool {
 	return errors.Is(err, foci.ErrQuotaExceeded) && foci.KindOf(err) != foci.OutcomeUnknown
 }
+
+// Message returns the message of an error without its S3 error code.
+func Message(err error) string {
+	if f, ok := errors.AsType[*Fault](err); ok {
+		return f.Msg
+	}
+	return err.Error()
+}
