@@ -73,7 +73,7 @@ func TestForwarderFails(t *testing.T) {
 
 			heal()
 			k.AwaitFullyConnected(waitTimeout)
-			k.checkStoredOnce(chunks+1, int64(len(content))) // the last record lists the chunks
+			k.checkStoredOnce(chunks+2, int64(len(content))) // One record lists the chunks, and one names the new bucket's publishers.
 			if err := same(t, k.Dial().Session(client.SessionOptions{}), foci.Name{Bucket: "films", Key: "one"}, content); err != nil {
 				t.Error(err)
 			}
