@@ -33,7 +33,7 @@ func TestSmallReadsUseDisksInParallel(t *testing.T) {
 					if reading.Add(1) >= objects/2 {
 						wasParallel.Store(true)
 					}
-					time.Sleep(5 * time.Millisecond)
+					time.Sleep(5 * time.Millisecond) // The disk is slow, on the simulated clock.
 					reading.Add(-1)
 				}
 				return nil
