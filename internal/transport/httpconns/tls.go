@@ -50,6 +50,7 @@ type eitherConn struct {
 	net.Conn
 	config *tls.Config
 	chosen net.Conn                 // chosen is nil until the first byte has arrived.
+	batch  *batchConn               // batch is the connection below TLS.
 	secure atomic.Pointer[tls.Conn] // secure is nil unless chosen speaks TLS. Close reads it on any goroutine.
 }
 
@@ -62,7 +63,8 @@ func (c *eitherConn) Read(p []byte) (int, error) {
 		}
 		c.chosen = replayConn{c.Conn, io.MultiReader(bytes.NewReader(first), c.Conn)}
 		if first[0] == tlsHandshake {
-			secure := tls.Server(c.chosen, c.config)
+			c.batch = &batchConn{Conn: c.chosen}
+			secure := tls.Server(c.batch, c.config)
 			c.chosen = secure
 			c.secure.Store(secure)
 		}
@@ -74,6 +76,9 @@ func (c *eitherConn) Read(p []byte) (int, error) {
 func (c *eitherConn) Write(p []byte) (int, error) {
 	if c.chosen == nil {
 		return c.Conn.Write(p)
+	}
+	if c.batch != nil && len(p) >= minBatched {
+		return c.batch.writeThrough(c.chosen, p)
 	}
 	return c.chosen.Write(p)
 }

@@ -1,0 +1,63 @@
+package httpconns
+
+import (
+	"io"
+	"net"
+	"sync/atomic"
+
+	"github.com/foci-store/foci/internal/base/buffer"
+)
+
+const (
+	// maxRecord is the most plain text in one TLS record.
+	maxRecord = 16 << 10
+	// minBatched is the shortest write whose records are collected. The buffer then adds at most a quarter to the memory
+	// that the caller holds while it waits for a slow client.
+	minBatched = 4 * batchSize
+	batchSize  = 256 << 10
+)
+
+// batchConn is the connection below TLS. Package tls sends each record with its own system call, which costs a large download
+// as much CPU time as its encryption. A batchConn collects the records of a long write instead.
+type batchConn struct {
+	net.Conn
+	expectsMore atomic.Bool
+	// pending holds the collected records, or is nil. Only Write uses it, and package tls serializes those calls.
+	pending *buffer.Buffer
+}
+
+// writeThrough writes p to the TLS connection above c. The last record flushes the batch, so that every wait for the
+// client happens inside package tls, whose Close interrupts such a wait.
+func (c *batchConn) writeThrough(secure io.Writer, p []byte) (int, error) {
+	c.expectsMore.Store(true)
+	n, err := secure.Write(p[:(len(p)-1)/maxRecord*maxRecord])
+	c.expectsMore.Store(false)
+	if err != nil {
+		return n, err
+	}
+	last, err := secure.Write(p[n:])
+	return n + last, err
+}
+
+// Write implements [net.Conn].
+func (c *batchConn) Write(record []byte) (int, error) {
+	expectsMore := c.expectsMore.Load()
+	if c.pending == nil {
+		if !expectsMore {
+			return c.Conn.Write(record)
+		}
+		c.pending = buffer.New(batchSize)
+		c.pending.B = c.pending.B[:0]
+	}
+	c.pending.B = append(c.pending.B, record...)
+	if expectsMore && len(c.pending.B) < batchSize-maxRecord {
+		return len(record), nil
+	}
+	_, err := c.Conn.Write(c.pending.B)
+	c.pending.Free()
+	c.pending = nil
+	if err != nil {
+		return 0, err
+	}
+	return len(record), nil
+}
