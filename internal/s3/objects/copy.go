@@ -77,13 +77,20 @@ func (h Copies) shareObject(from *objwrite.Source, a *objmeta.Attributes, when o
 }
 
 // streamObject reads the source and stores its content again, in constant memory. It computes the MD5
-// and a checksum of the given kind.
+// and a checksum of the given kind, unless the source has both.
 func (h Copies) streamObject(from *objwrite.Source, a *objmeta.Attributes, when objwrite.Precondition, kind checksum.Algorithm) (client.Result, error) {
 	r, err := from.ReadRange(0, from.Info.Size)
 	if err != nil {
 		return client.Result{}, err
 	}
 	defer r.Close()
+	// The read verifies the content against the hashes of its records, so the source's digests hold for the copy.
+	if c := from.Attributes.Content; c.MD5 != nil && c.Sum != "" && c.Algorithm == kind && c.Size != nil && *c.Size == from.Info.Size {
+		return h.Writer.Store(r, from.Info.Size, when, a, func() error {
+			a.Content = objmeta.Content{Size: c.Size, MD5: c.MD5, Algorithm: kind, Sum: c.Sum}
+			return nil
+		})
+	}
 	d := checksum.NewDigest(r, kind)
 	return h.Writer.Store(d, from.Info.Size, when, a, func() error {
 		a.Content = objmeta.ContentOf(d)
