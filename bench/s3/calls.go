@@ -63,6 +63,13 @@ func (o options) runOnStores(
 		if systems, err = fastServers(); err != nil {
 			return nil, nil, err
 		}
+	} else if o.https {
+		systems[0].start = startFociNodes
+	}
+	if o.https {
+		for i := range systems {
+			systems[i].start = withHTTPS(systems[i].start)
+		}
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP) // The disks must be released.
 	defer stop()

@@ -19,6 +19,7 @@
 // With -calls, the command instead measures 36 kinds of calls in Foci and MinIO, and prints a Markdown table that
 // starts with Foci's worst row. Each system is one server with four fast disks, which needs root and mkfs.xfs, or has
 // three nodes with -cluster.
+// With -mixed, it measures on the same systems a mix of gets, heads, puts and deletes over HTTPS, for four object sizes.
 // With -buckets, it measures on the same systems how the cost of a bucket grows with the number of buckets.
 // With -versions, it measures the cost of versions and copies, in Foci and MinIO.
 // With -erasure, it measures six nodes with the erasure code 4+2, in the same two systems.

@@ -30,6 +30,7 @@ type options struct {
 	siteMiB     int64
 	serverDisks int
 	cluster     bool
+	https       bool // https is set by the comparisons that use it.
 	manyBuckets int64
 	versionOptions
 	diskOptions diskOptions
@@ -49,8 +50,9 @@ func main() {
 	flag.DurationVar(&o.fill, "fill", 10*time.Minute, "with -versions or -buckets: time limit for Foci to write the older versions or the buckets")
 	flag.DurationVar(&o.fillOthers, "fill-others", time.Minute, "with -versions or -buckets: the same limit for the other systems")
 	calls := flag.Bool("calls", false, "measure many kinds of calls on one server of Foci and of MinIO with four fast disks; needs root")
+	mixed := flag.Bool("mixed", false, "measure a mix of gets, heads, puts and deletes over HTTPS, on the servers of -calls")
 	buckets := flag.Bool("buckets", false, "measure the cost of a bucket among few and among many buckets, on the servers of -calls")
-	flag.BoolVar(&o.cluster, "cluster", false, "with -calls or -buckets: measure three nodes instead of one server; does not need root")
+	flag.BoolVar(&o.cluster, "cluster", false, "with -calls, -mixed or -buckets: measure three nodes instead of one server; does not need root")
 	flag.Int64Var(&o.manyBuckets, "many", 10_000, "with -buckets: the larger number of buckets")
 	erasure := flag.Bool("erasure", false, "measure six nodes with the erasure code 4+2, in Foci and MinIO")
 	flag.Int64Var(&o.codedMiB, "coded", 64, "with -erasure: size of the larger objects in MiB")
@@ -65,11 +67,12 @@ func main() {
 	flag.StringVar((*string)(&o.rows), "rows", "", "the rows to measure (default: all), out of put-1k, get-1k, put-64k, get-64k, put-4m and get-4m;\n"+
 		"with -erasure: put-4m, get-4m, put-64m, get-64m, space, range and degraded;\n"+
 		"with -server: put-100k, get-100k, put-2m, get-2m, put-16m, get-16m, put-256m, get-256m and beside;\n"+
+		"with -mixed: mixed-256k, mixed-3m, mixed-10m and mixed-24m;\n"+
 		"with -calls: "+strings.Join(callNames(), ", "))
 	flag.StringVar((*string)(&o.systems), "systems", "", "the systems to measure (default: all), out of foci, foci-tls, minio, minio-single, garage and seaweedfs;\n"+
 		"with -erasure: foci-4+2, foci-replicas and minio-4+2;\n"+
 		"with -compression: foci, foci-off, garage, foci-4+2, foci-4+2-off and minio-4+2;\n"+
-		"with -sites: foci and garage;\nwith -server, -calls or -buckets: foci and minio;\n"+
+		"with -sites: foci and garage;\nwith -server, -calls, -mixed or -buckets: foci and minio;\n"+
 		"with -disks: foci, foci-4+2, minio, minio-4+2 and garage (default: "+defaultDiskSystems+")")
 	o.diskOptions.addFlags()
 	flag.Parse()
@@ -77,7 +80,7 @@ func main() {
 	run, chosen := compare, 0
 	for isSet, comparison := range map[*bool]func(context.Context, io.Writer, options) error{
 		versions: compareVersions, erasure: compareErasure, compression: compareCompression, disks: compareOnDisks, slowDisk: measureSlowDisk, sites: compareSites,
-		server: compareServers, calls: compareCalls, buckets: compareBuckets,
+		server: compareServers, calls: compareCalls, mixed: compareMixed, buckets: compareBuckets,
 	} {
 		if *isSet {
 			run, chosen = comparison, chosen+1
@@ -88,12 +91,12 @@ func main() {
 		fmt.Fprintf(os.Stderr, "unexpected argument %q: separate the values of a flag with commas; see -help\n", flag.Arg(0))
 		os.Exit(2)
 	case chosen > 1:
-		fmt.Fprintln(os.Stderr, "give only one of -calls, -buckets, -versions, -erasure, -compression, -disks, -server, -slow-disk and -sites")
+		fmt.Fprintln(os.Stderr, "give only one of -calls, -mixed, -buckets, -versions, -erasure, -compression, -disks, -server, -slow-disk and -sites")
 		os.Exit(2)
-	case o.cluster && !*calls && !*buckets:
-		fmt.Fprintln(os.Stderr, "-cluster needs -calls or -buckets; see -help")
+	case o.cluster && !*calls && !*mixed && !*buckets:
+		fmt.Fprintln(os.Stderr, "-cluster needs -calls, -mixed or -buckets; see -help")
 		os.Exit(2)
-	case o.rows != "" && chosen > 0 && !*erasure && !*server && !*calls, o.systems != "" && (*versions || *slowDisk), o.baseline != "" && (*versions || *compression || *disks):
+	case o.rows != "" && chosen > 0 && !*erasure && !*server && !*calls && !*mixed, o.systems != "" && (*versions || *slowDisk), o.baseline != "" && (*versions || *compression || *disks):
 		fmt.Fprintln(os.Stderr, "this comparison does not support -rows, -systems or -baseline; see -help")
 		os.Exit(2)
 	}

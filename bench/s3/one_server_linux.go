@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"regexp"
 	"slices"
 	"syscall"
 	"time"
@@ -128,25 +127,16 @@ func (r *diskRun) putBesideUpload(ctx context.Context) (slowest time.Duration, e
 // fociServer is foci serve with a list of disks.
 type fociServer struct{ disks int }
 
-var secretLine = regexp.MustCompile(`(?m)^secret_key\W+(\S+)`)
-
 func (f fociServer) create(s *server) error {
 	if err := f.restart(s); err != nil {
 		return err
 	}
-	return eventually(func() error {
-		keys, err := os.ReadFile(s.path("node/s3.keys"))
-		match := secretLine.FindSubmatch(keys)
-		if match == nil {
-			return errors.Join(errors.New("the server has not written its S3 keys"), err)
-		}
-		s.access, s.secret = "admin", string(match[1])
-		return nil
-	})
+	return s.useAdminKeys("node")
 }
 
 func (f fociServer) restart(s *server) error {
 	args := []string{"serve", "--dir", s.path("node"), "--s3", s.addr(0), "--addr", s.addr(1), "--console", s.addr(2)}
+	args = append(args, s.fociCertFlags()...)
 	if f.disks >= wideServerDisks {
 		args = append(args, "--redundancy", fmt.Sprint(f.disks-4, "+4"))
 	}
@@ -168,7 +158,7 @@ func (m minioServer) create(s *server) error { return m.restart(s) }
 
 func (m minioServer) restart(s *server) error {
 	defaults := slices.DeleteFunc(slices.Clone(minioEnv), func(setting string) bool { return setting == minioSync })
-	return s.spawn(defaults, "server", "--quiet", "--address", s.addr(0), s.path("drive{0...%d}/data", m.disks-1))
+	return s.spawn(defaults, "server", "--quiet", "--certs-dir", s.path(certsDir), "--address", s.addr(0), s.path("drive{0...%d}/data", m.disks-1))
 }
 
 func (minioServer) ready(ctx context.Context, s *server, _ int) error {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -49,7 +50,8 @@ type server struct {
 	supervisors    []int       // supervisors lists the other processes of the system, such as foci up.
 	running        []*exec.Cmd // running lists the processes that spawn has started since the last terminate.
 	undo           []func()
-	compresses     bool // compresses turns on Garage's compression.
+	clientTLS      *tls.Config // clientTLS is nil unless the system serves HTTPS.
+	compresses     bool        // compresses turns on Garage's compression.
 }
 
 // open starts the system in a new directory below dir and waits until a warm-up load succeeds.
@@ -78,8 +80,8 @@ func (s *server) connect() error {
 		return err
 	}
 	s.Client, err = minio.New(s.addr(0), &minio.Options{
-		Creds: credentials.NewStaticV4(s.access, s.secret, ""), Region: region,
-		Transport: &http.Transport{MaxIdleConnsPerHost: callers, DisableCompression: true},
+		Creds: credentials.NewStaticV4(s.access, s.secret, ""), Region: region, Secure: s.clientTLS != nil,
+		Transport: &http.Transport{MaxIdleConnsPerHost: callers, DisableCompression: true, TLSClientConfig: s.clientTLS},
 	})
 	return err
 }

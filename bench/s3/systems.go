@@ -77,11 +77,11 @@ func startMinIO(s *server) error { return s.spawnMinIO(nodes, 2*nodes) }
 func (s *server) spawnMinIO(nodes, dirs int, settings ...string) (err error) {
 	var drives []string
 	for i := range dirs {
-		drives = append(drives, "http://"+s.addr(i%nodes)+s.dataDir(i))
+		drives = append(drives, s.scheme()+s.addr(i%nodes)+s.dataDir(i))
 	}
 	for i := range nodes {
 		env := slices.Concat([]string{"_MINIO_SERVER_LOCAL=" + s.addr(i)}, minioEnv, settings) // otherwise MinIO rejects loopback addresses in a container
-		err = errors.Join(err, s.spawn(env, append([]string{"server", "--quiet", "--address", s.addr(i)}, drives...)...))
+		err = errors.Join(err, s.spawn(env, append([]string{"server", "--quiet", "--certs-dir", s.path(certsDir), "--address", s.addr(i)}, drives...)...))
 	}
 	return err
 }
