@@ -72,7 +72,7 @@ func (u *uploader) appendToBlock(s stripeID, off int, data []byte, sizeHint int)
 		if b.carried {
 			size = 2 * cap(content)
 		}
-		content = append(make([]byte, 0, min(max(need, size), limit)), content...)
+		content = append(u.allocate(min(max(need, size), limit)), content...)
 	}
 	u.setBlockData(b, append(content, data...))
 	if b.carried {
@@ -82,6 +82,14 @@ func (u *uploader) appendToBlock(s stripeID, off int, data []byte, sizeHint int)
 		u.sealBlock(b)
 	}
 	return e
+}
+
+// allocate returns an empty slice with the given capacity.
+func (u *uploader) allocate(size int) []byte {
+	if u.cfg.NewBlock != nil && size == int(u.cfg.Super.StripeSize) {
+		return u.cfg.NewBlock()
+	}
+	return make([]byte, 0, size)
 }
 
 // nextBlockID returns the ID that startBlock assigns next.

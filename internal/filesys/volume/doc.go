@@ -18,6 +18,7 @@
 //   - One goroutine polls the quota and the free space.
 //   - One goroutine per request of the machine performs the request, delivers the response, and runs the machine.
 //   - One goroutine per block range fetches that range.
+//   - One goroutine per spare block prepares its memory for a writer.
 //
 // The machine's background tasks are coroutines, which must not be resumed on a locked OS thread.
 // Callers may have locked their thread, so only the package's own goroutines run or stop the machine.

@@ -77,6 +77,7 @@ type Volume struct {
 	started  time.Time // started is the origin of the machine's monotonic time.
 	store    *store
 	blocks   *blockCache
+	spares   spareBlocks
 	space    *spacePoller
 	views    viewPool
 	vouched  atomic.Bool // vouched reports that a view has passed vouchForView.
@@ -197,8 +198,10 @@ func launch(s *store, blocks *blockCache, cfg mount.Config) *Volume {
 	v := &Volume{
 		super: cfg.Super, readOnly: cfg.ReadOnly, limited: cfg.Limited, started: time.Now(), log: s.log, store: s, blocks: blocks,
 		scope: scope{snapshot: cfg.Snapshot, root: fsformat.Root},
-		work:  make(chan struct{}, 1), timer: time.NewTimer(0), machine: mount.New(cfg),
+		work:  make(chan struct{}, 1), timer: time.NewTimer(0), spares: spareBlocks{ready: make(chan []byte)},
 	}
+	cfg.NewBlock = v.newBlock
+	v.machine = mount.New(cfg)
 	v.ctx, v.stop = context.WithCancelCause(context.Background())
 	if s.owner == nil {
 		s.owner = v

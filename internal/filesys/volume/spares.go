@@ -1,0 +1,47 @@
+package volume
+
+import (
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci/internal/base/memory"
+)
+
+// spareLife is how long a spare block waits for a writer. An idle volume therefore holds none.
+const spareLife = time.Second
+
+// spareBlocks is memory for the blocks of large files. The first write to a page costs more than the copy itself, so
+// goroutines touch the pages in advance, outside the volume's lock.
+type spareBlocks struct {
+	ready chan []byte  // Each goroutine offers its block here.
+	count atomic.Int64 // count is the number of those goroutines.
+}
+
+// newBlock implements [mount.Config.NewBlock]. v.mu must be held.
+func (v *Volume) newBlock() (data []byte) {
+	select {
+	case data = <-v.spares.ready:
+		v.spares.count.Add(-1)
+	default:
+		data = make([]byte, 0, v.super.StripeSize)
+	}
+	if v.spares.count.Load() < memory.Size(0, 8) {
+		v.spares.count.Add(1)
+		v.goroutines.Go(v.offerSpareBlock)
+	}
+	return data
+}
+
+func (v *Volume) offerSpareBlock() {
+	data := make([]byte, v.super.StripeSize)
+	for i := 0; i < len(data); i += os.Getpagesize() {
+		data[i] = 0
+	}
+	select {
+	case v.spares.ready <- data[:0]:
+	case <-time.After(spareLife):
+		v.spares.count.Add(-1)
+	case <-v.ctx.Done():
+	}
+}
