@@ -252,7 +252,9 @@ func (l *lister) fetch(q *wire.List, deadline time.Duration) (again bool, err er
 		return true, c.peer.AwaitLayout(l.ctx, snap.Epoch, deadline)
 	}
 	f := l.walk.Fetch(*q, cfg, snap.Quorum(cfg.Plan.Groups, s.opts.Read.Need(len(cfg.Plan.Groups))), l.isDown)
-	s.run(l.ctx, f, s.op(id, wire.Scope{}, l.bucket, foci.Reg, deadline))
+	op := s.op(id, wire.Scope{}, l.bucket, foci.Reg, deadline)
+	op.IsUnordered = true
+	s.run(l.ctx, f, op)
 	again, err = f.Result()
 	if err != nil && c.layout.Load().LastSwitch() > snap.Epoch { // The backends that failed may have been replaced.
 		return true, nil

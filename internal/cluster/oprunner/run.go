@@ -25,6 +25,8 @@ type Op struct {
 	Among    []foci.Group  // the only groups to contact; nil = all groups of the bucket
 	Stall    time.Duration // time without a response after which a replica request stalls; 0 = Config.Stall
 	Resends  int           // maximum resends of a stalled replica request; 0 = Config.Resends, < 0 = none
+	// IsUnordered lets the operation overtake others with the same ID.
+	IsUnordered bool
 	// MaxOutage, unless it is 0, fails the requests to a node that has been unreachable for this long.
 	MaxOutage time.Duration
 	// Timeout applies to an operation with a long payload, and ends the operation if it stops making progress.

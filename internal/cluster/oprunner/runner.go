@@ -100,7 +100,10 @@ func (r *Runner) laneOf(op *Op) *lane {
 	if op.Class != foci.Reg || op.Payload != nil && !op.Payload.isSmall() {
 		return r.lanes[0]
 	}
-	point := cmp.Or(op.ID.Prefix(), uint64(op.Trace)) // A listing has no ID.
+	point := op.ID.Prefix()
+	if op.IsUnordered || point == 0 {
+		point = uint64(op.Trace)
+	}
 	return r.lanes[1+point%uint64(len(r.lanes)-1)]
 }
 

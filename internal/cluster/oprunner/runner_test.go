@@ -143,6 +143,12 @@ func TestLanes(t *testing.T) {
 			t.Errorf("%+v would bypass the send windows", op)
 		}
 	}
+	listing := func(trace foci.TraceID) *lane {
+		return r.laneOf(&Op{ID: foci.ObjectID(foci.Name{Bucket: "photos"}), Class: foci.Reg, Trace: trace, IsUnordered: true})
+	}
+	if listing(1) == listing(2) {
+		t.Error("the listings of one prefix share a lane")
+	}
 	s, legs := r.Status(), map[uint64]bool{}
 	for _, p := range s.Pending {
 		legs[p.Leg] = true
