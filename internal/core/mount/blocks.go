@@ -87,7 +87,7 @@ func (u *uploader) appendToBlock(s stripeID, off int, data []byte, sizeHint int)
 // allocate returns an empty slice with the given capacity.
 func (u *uploader) allocate(size int) []byte {
 	if u.cfg.NewBlock != nil && size == int(u.cfg.Super.StripeSize) {
-		return u.cfg.NewBlock()
+		return u.cfg.NewBlock(u.cfg.MaxDirty)
 	}
 	return make([]byte, 0, size)
 }

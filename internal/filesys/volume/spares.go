@@ -4,8 +4,6 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
-
-	"github.com/foci-store/foci/internal/base/memory"
 )
 
 // spareLife is how long a spare block waits for a writer. An idle volume therefore holds none.
@@ -18,15 +16,15 @@ type spareBlocks struct {
 	count atomic.Int64 // count is the number of those goroutines.
 }
 
-// newBlock implements [mount.Config.NewBlock]. v.mu must be held.
-func (v *Volume) newBlock() (data []byte) {
+// newBlock implements [mount.Config.NewBlock]. The spare blocks take at most a quarter of maxDirty. v.mu must be held.
+func (v *Volume) newBlock(maxDirty int64) (data []byte) {
 	select {
 	case data = <-v.spares.ready:
 		v.spares.count.Add(-1)
 	default:
 		data = make([]byte, 0, v.super.StripeSize)
 	}
-	if v.spares.count.Load() < memory.Size(0, 8) {
+	if v.spares.count.Load() < maxDirty/4/int64(v.super.StripeSize) {
 		v.spares.count.Add(1)
 		v.goroutines.Go(v.offerSpareBlock)
 	}

@@ -12,7 +12,7 @@ func TestSpareBlocksAreDistinctAndExpire(t *testing.T) {
 		v.super.StripeSize = 64 << 10
 		var blocks [][]byte
 		for i := range byte(20) {
-			data := v.newBlock()
+			data := v.newBlock(1 << 20)
 			if len(data) != 0 || cap(data) != int(v.super.StripeSize) {
 				t.Fatalf("a block has the length %d and the capacity %d", len(data), cap(data))
 			}
