@@ -3,7 +3,9 @@ package httpconns
 import (
 	"io"
 	"net"
+	"runtime"
 	"sync/atomic"
+	"time"
 
 	"github.com/foci-store/foci/internal/base/buffer"
 )
@@ -15,6 +17,8 @@ const (
 	// that the caller holds while it waits for a slow client.
 	minBatched = 4 * batchSize
 	batchSize  = 256 << 10
+	// crowdedWait is the shortest wait for a CPU that shows that all CPUs are busy.
+	crowdedWait = 100 * time.Microsecond
 )
 
 // batchConn is the connection below TLS. Package tls sends each record with its own system call, which costs a large download
@@ -22,8 +26,10 @@ const (
 type batchConn struct {
 	net.Conn
 	expectsMore atomic.Bool
-	// pending holds the collected records, or is nil. Only Write uses it, and package tls serializes those calls.
-	pending *buffer.Buffer
+
+	// Only Write uses these fields, and package tls serializes those calls.
+	pending   *buffer.Buffer // pending holds the collected records, or is nil.
+	isCrowded bool           // isCrowded reports that the last call of yield had to wait.
 }
 
 // writeThrough writes p to the TLS connection above c. The last record flushes the batch, so that every wait for the
@@ -42,6 +48,9 @@ func (c *batchConn) writeThrough(secure io.Writer, p []byte) (int, error) {
 // Write implements [net.Conn].
 func (c *batchConn) Write(record []byte) (int, error) {
 	expectsMore := c.expectsMore.Load()
+	if expectsMore && (c.pending == nil || c.isCrowded) {
+		c.yield()
+	}
 	if c.pending == nil {
 		if !expectsMore {
 			return c.Conn.Write(record)
@@ -60,4 +69,13 @@ func (c *batchConn) Write(record []byte) (int, error) {
 		return 0, err
 	}
 	return len(record), nil
+}
+
+// yield lets other goroutines run. A download to a fast client never blocks, so it would use its whole time slice. An upload
+// passes through many goroutines, and each of them would wait for the time slices of all downloads.
+// While CPUs are idle, a yield only wakes another thread, so Write then yields just once for each batch.
+func (c *batchConn) yield() {
+	began := time.Now()
+	runtime.Gosched()
+	c.isCrowded = time.Since(began) >= crowdedWait
 }
