@@ -95,14 +95,14 @@ const (
 
 // laneOf chooses the lane of an operation. The first lane runs all bulk and recovery traffic and all large payloads, so that its
 // send windows are the windows of the whole process. Only a record that a small operation writes back can bypass those windows.
-// The small operations on one object share a lane, which keeps their order.
+// The small operations on one object share a lane, which keeps their order, unless IsUnordered is set.
 func (r *Runner) laneOf(op *Op) *lane {
 	if op.Class != foci.Reg || op.Payload != nil && !op.Payload.isSmall() {
 		return r.lanes[0]
 	}
 	point := op.ID.Prefix()
 	if op.IsUnordered || point == 0 {
-		point = uint64(op.Trace)
+		point = uint64(op.Trace) >> 1 // The lowest bit is a flag.
 	}
 	return r.lanes[1+point%uint64(len(r.lanes)-1)]
 }

@@ -143,11 +143,12 @@ func TestLanes(t *testing.T) {
 			t.Errorf("%+v would bypass the send windows", op)
 		}
 	}
-	listing := func(trace foci.TraceID) *lane {
-		return r.laneOf(&Op{ID: foci.ObjectID(foci.Name{Bucket: "photos"}), Class: foci.Reg, Trace: trace, IsUnordered: true})
+	clear(used)
+	for range 2000 { // A lane stays unused with a probability below 1e-25.
+		used[r.laneOf(&Op{ID: foci.ObjectID(foci.Name{Bucket: "photos"}), Class: foci.Reg, Trace: newTrace(), IsUnordered: true})] = true
 	}
-	if listing(1) == listing(2) {
-		t.Error("the listings of one prefix share a lane")
+	if len(used) != len(r.lanes)-1 {
+		t.Errorf("the listings of one prefix use %d of %d lanes", len(used), len(r.lanes))
 	}
 	s, legs := r.Status(), map[uint64]bool{}
 	for _, p := range s.Pending {

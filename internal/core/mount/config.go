@@ -43,7 +43,7 @@ type Config struct {
 	Patient bool
 	// LocalPages reports that the store keeps copies of inode pages on the mount's host, and serves [GetLocal].
 	LocalPages bool
-	// NewBlock, if not nil, returns an empty slice with the capacity of a stripe. Its argument is MaxDirty.
+	// NewBlock, if not nil, returns an empty slice with the capacity of a stripe. It may limit its own spare memory by MaxDirty.
 	NewBlock func(maxDirty int64) []byte
 
 	// For each of the following fields, zero selects the default that ends the field's comment.

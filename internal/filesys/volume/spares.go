@@ -6,8 +6,11 @@ import (
 	"time"
 )
 
-// spareLife is how long a spare block waits for a writer. An idle volume therefore holds none.
-const spareLife = time.Second
+const (
+	// spareLife is how long a spare block waits for a writer. An idle volume therefore holds none.
+	spareLife = time.Second
+	maxSpares = 8
+)
 
 // spareBlocks is memory for the blocks of large files. The first write to a page costs more than the copy itself, so
 // goroutines touch the pages in advance, outside the volume's lock.
@@ -24,7 +27,7 @@ func (v *Volume) newBlock(maxDirty int64) (data []byte) {
 	default:
 		data = make([]byte, 0, v.super.StripeSize)
 	}
-	if v.spares.count.Load() < maxDirty/4/int64(v.super.StripeSize) {
+	if v.spares.count.Load() < min(maxDirty/4/int64(v.super.StripeSize), maxSpares) {
 		v.spares.count.Add(1)
 		v.goroutines.Go(v.offerSpareBlock)
 	}

@@ -34,3 +34,19 @@ func TestSpareBlocksAreDistinctAndExpire(t *testing.T) {
 		}
 	})
 }
+
+func TestSpareBlocksAreLimited(t *testing.T) {
+	const stripe = 64 << 10
+	for maxDirty, limit := range map[int64]int64{3 * stripe: 0, 16 * stripe: 4, 1 << 40: maxSpares} {
+		synctest.Test(t, func(t *testing.T) {
+			v := &Volume{ctx: t.Context()} // Without a channel, no writer gets a spare block.
+			v.super.StripeSize = stripe
+			for range 20 {
+				v.newBlock(maxDirty)
+			}
+			if n := v.spares.count.Load(); n != limit {
+				t.Errorf("a dirty limit of %d bytes allows %d spare blocks, want %d", maxDirty, n, limit)
+			}
+		})
+	}
+}

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// maxRecord is the most plain text in one TLS record.
+	// maxRecord is the largest payload of a TLS record.
 	maxRecord = 16 << 10
-	// minBatched is the shortest write whose records are collected. The buffer then adds at most a quarter to the memory
+	// minBatched is the shortest write whose records are collected. The buffer then adds about a quarter to the memory
 	// that the caller holds while it waits for a slow client.
 	minBatched = 4 * batchSize
 	batchSize  = 256 << 10
@@ -73,7 +73,8 @@ func (c *batchConn) Write(record []byte) (int, error) {
 
 // yield lets other goroutines run. A download to a fast client never blocks, so it would use its whole time slice. An upload
 // passes through many goroutines, and each of them would wait for the time slices of all downloads.
-// While CPUs are idle, a yield only wakes another thread, so Write then yields just once for each batch.
+// While all CPUs are busy, Write yields before each record. Otherwise a yield only costs the wakeup of a thread, so Write
+// yields once for each batch.
 func (c *batchConn) yield() {
 	began := time.Now()
 	runtime.Gosched()
